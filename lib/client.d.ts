@@ -386,6 +386,17 @@ declare const TABLE: readonly [{
     readonly feature: 80;
     readonly isChangeable: true;
     readonly isCopiedToShards: false;
+}, {
+    readonly field: "queues";
+    readonly name: "queues";
+    readonly word: "queues";
+    readonly label: "Queues";
+    readonly description: "Whether the bucket holds the job queues of the typed client. It then lies in a single shard.";
+    readonly type: SettingType<"off" | "on", "off" | "on", boolean | "off" | "on">;
+    readonly right: "admin";
+    readonly feature: 160;
+    readonly isChangeable: false;
+    readonly isCopiedToShards: false;
 }];
 type Row = (typeof TABLE)[number];
 /** The settings as replies show them, by field or by name. */
@@ -897,6 +908,457 @@ interface LedgerBlock {
     readonly hash: string;
 }
 
+/** The interface of published messages. They use the channels of the Redis port. Types only. */
+
+interface PublishOptions<T> extends CallOptions {
+    /** For rights, the channel counts as a key of this bucket (default: "0"). All buckets share the channels. */
+    readonly bucket?: string | {
+        readonly name: string;
+    };
+    /** Converts values to bytes and back: `json()` (the default), `text`, `bytes`, or a codec of your own. */
+    readonly codec?: Codec<T>;
+}
+/**
+ * `timeoutMs` applies only to the start of the subscription. `signal` ends the loop with CancelledError. The loop calls
+ * the callbacks between two messages and awaits them. If one throws, the loop ends with that error.
+ */
+interface SubscribeOptions<T> extends PublishOptions<T> {
+    /**
+     * Called when messages may have been lost: after a lost connection, a lost link between nodes, or because the loop
+     * was too slow. The subscription is in place at that time, so this is the moment to read the present state.
+     */
+    readonly onMissed?: () => unknown;
+    /** Gets each message that the codec refuses, which the loop skips. The default is one warning. */
+    readonly onInvalid?: (error: unknown, payload: Uint8Array) => unknown;
+}
+interface Message<T> {
+    readonly channel: string;
+    readonly value: T;
+}
+interface Subscription<T> extends AsyncIterableIterator<Message<T>>, Disposable {
+    /** Resolves once the subscription has begun. It receives the messages that are published after that. */
+    readonly ready: Promise<void>;
+    /** Ends the subscription and its loop. Leaving the loop or closing the database does the same. */
+    close(): void;
+}
+interface DatabaseMessages {
+    /**
+     * Sends a message to the present subscribers of a channel on all nodes. It is not stored, and never sent twice: if
+     * the connection is lost meanwhile, the call rejects with UNKNOWN_OUTCOME.
+     */
+    publish<T>(channel: string, value: T, options?: PublishOptions<T>): Promise<void>;
+    /** Delivers the messages of a channel, each at most once. It returns by itself after a lost connection. */
+    subscribe<T = unknown>(channel: string, options?: SubscribeOptions<T>): Subscription<T>;
+}
+
+/**
+ * The closed set of errors that disk, network and callers can cause. A code is part of the interface of every protocol
+ * and never changes its meaning. `retry` tells the caller what it may do:
+ *
+ *   safe     nothing was executed; the same request may be sent again
+ *   decide   nothing was executed, because the data is not as the request expects: read it, then decide what to send
+ *   unknown  it may have been executed; only an idempotent request may be sent again
+ *   never    sending the same request again gives the same error
+ */
+type Retry = "decide" | "never" | "safe" | "unknown";
+declare const ERRORS: {
+    readonly INVALID_ARGUMENT: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 400;
+        readonly grpc: "InvalidArgument";
+    };
+    readonly PROTOCOL: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 400;
+        readonly grpc: "InvalidArgument";
+    };
+    readonly CONFIG: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 400;
+        readonly grpc: "InvalidArgument";
+    };
+    readonly CROSS_SHARD: {
+        readonly retry: "never";
+        readonly word: "CROSSSLOT";
+        readonly http: 400;
+        readonly grpc: "InvalidArgument";
+    };
+    readonly UNAUTHENTICATED: {
+        readonly retry: "never";
+        readonly word: "NOAUTH";
+        readonly http: 401;
+        readonly grpc: "Unauthenticated";
+    };
+    readonly BAD_CREDENTIALS: {
+        readonly retry: "never";
+        readonly word: "WRONGPASS";
+        readonly http: 401;
+        readonly grpc: "Unauthenticated";
+    };
+    readonly FORBIDDEN: {
+        readonly retry: "never";
+        readonly word: "NOPERM";
+        readonly http: 403;
+        readonly grpc: "PermissionDenied";
+    };
+    readonly NO_BUCKET: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 404;
+        readonly grpc: "NotFound";
+    };
+    readonly NO_KEY: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 404;
+        readonly grpc: "NotFound";
+    };
+    readonly NO_MEMBER: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 404;
+        readonly grpc: "NotFound";
+    };
+    readonly NO_INDEX: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 404;
+        readonly grpc: "NotFound";
+    };
+    readonly DUPLICATE: {
+        readonly retry: "decide";
+        readonly word: "DUPLICATE";
+        readonly http: 409;
+        readonly grpc: "AlreadyExists";
+    };
+    readonly BUCKET_EXISTS: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 409;
+        readonly grpc: "AlreadyExists";
+    };
+    readonly MEMBER_EXISTS: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 409;
+        readonly grpc: "AlreadyExists";
+    };
+    readonly CONFLICT: {
+        readonly retry: "decide";
+        readonly word: "CONFLICT";
+        readonly http: 409;
+        readonly grpc: "Aborted";
+    };
+    readonly WRONGTYPE: {
+        readonly retry: "never";
+        readonly word: "WRONGTYPE";
+        readonly http: 409;
+        readonly grpc: "FailedPrecondition";
+    };
+    readonly APPEND_ONLY: {
+        readonly retry: "never";
+        readonly word: "APPENDONLY";
+        readonly http: 409;
+        readonly grpc: "FailedPrecondition";
+    };
+    readonly DEADLOCK: {
+        readonly retry: "decide";
+        readonly word: "DEADLOCK";
+        readonly http: 409;
+        readonly grpc: "Aborted";
+    };
+    readonly ABORTED: {
+        readonly retry: "decide";
+        readonly word: "ABORTED";
+        readonly http: 409;
+        readonly grpc: "Aborted";
+    };
+    readonly HISTORY_GONE: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 410;
+        readonly grpc: "OutOfRange";
+    };
+    readonly TOO_LARGE: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 413;
+        readonly grpc: "ResourceExhausted";
+    };
+    readonly NOT_AN_INTEGER: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 422;
+        readonly grpc: "FailedPrecondition";
+    };
+    readonly NOT_A_FLOAT: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 422;
+        readonly grpc: "FailedPrecondition";
+    };
+    readonly NOT_JSON: {
+        readonly retry: "never";
+        readonly word: "NOTJSON";
+        readonly http: 422;
+        readonly grpc: "FailedPrecondition";
+    };
+    readonly SCHEMA_VIOLATION: {
+        readonly retry: "never";
+        readonly word: "SCHEMA";
+        readonly http: 422;
+        readonly grpc: "InvalidArgument";
+    };
+    readonly OVERFLOW: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 422;
+        readonly grpc: "OutOfRange";
+    };
+    readonly RATE_LIMITED: {
+        readonly retry: "safe";
+        readonly word: "RATELIMIT";
+        readonly http: 429;
+        readonly grpc: "ResourceExhausted";
+    };
+    readonly CANCELLED: {
+        readonly retry: "unknown";
+        readonly word: "UNKNOWN";
+        readonly http: 499;
+        readonly grpc: "Canceled";
+    };
+    readonly CORRUPTION: {
+        readonly retry: "never";
+        readonly word: "IOERR";
+        readonly http: 500;
+        readonly grpc: "DataLoss";
+    };
+    readonly MISSING_FILE: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 500;
+        readonly grpc: "DataLoss";
+    };
+    readonly IO: {
+        readonly retry: "never";
+        readonly word: "IOERR";
+        readonly http: 500;
+        readonly grpc: "Internal";
+    };
+    readonly DIRECTORY_IN_USE: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 500;
+        readonly grpc: "Internal";
+    };
+    readonly FOREIGN_DIRECTORY: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 500;
+        readonly grpc: "Internal";
+    };
+    readonly NEWER_FORMAT: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 500;
+        readonly grpc: "Internal";
+    };
+    readonly UNAVAILABLE: {
+        readonly retry: "safe";
+        readonly word: "TRYAGAIN";
+        readonly http: 503;
+        readonly grpc: "Unavailable";
+    };
+    readonly OVERLOADED: {
+        readonly retry: "safe";
+        readonly word: "BUSY";
+        readonly http: 503;
+        readonly grpc: "Unavailable";
+    };
+    readonly SHUTTING_DOWN: {
+        readonly retry: "safe";
+        readonly word: "TRYAGAIN";
+        readonly http: 503;
+        readonly grpc: "Unavailable";
+    };
+    readonly FENCED: {
+        readonly retry: "safe";
+        readonly word: "TRYAGAIN";
+        readonly http: 503;
+        readonly grpc: "Unavailable";
+    };
+    readonly NO_QUORUM: {
+        readonly retry: "safe";
+        readonly word: "NOQUORUM";
+        readonly http: 503;
+        readonly grpc: "Unavailable";
+    };
+    readonly UNKNOWN_OUTCOME: {
+        readonly retry: "unknown";
+        readonly word: "UNKNOWN";
+        readonly http: 504;
+        readonly grpc: "Unknown";
+    };
+    readonly SESSION_GONE: {
+        readonly retry: "unknown";
+        readonly word: "UNKNOWN";
+        readonly http: 504;
+        readonly grpc: "Unknown";
+    };
+    readonly DEADLINE_EXCEEDED: {
+        readonly retry: "unknown";
+        readonly word: "UNKNOWN";
+        readonly http: 504;
+        readonly grpc: "DeadlineExceeded";
+    };
+    readonly DISKFULL: {
+        readonly retry: "safe";
+        readonly word: "DISKFULL";
+        readonly http: 507;
+        readonly grpc: "ResourceExhausted";
+    };
+    readonly QUOTA_EXCEEDED: {
+        readonly retry: "safe";
+        readonly word: "QUOTA";
+        readonly http: 507;
+        readonly grpc: "ResourceExhausted";
+    };
+};
+type ErrorCode = keyof typeof ERRORS;
+/** Place and kind of a damage. */
+interface DamagePlace {
+    readonly file: string;
+    readonly offset: number;
+    readonly what: string;
+}
+declare class EnvelopeError extends Error {
+    readonly name: string;
+    readonly code: ErrorCode;
+    /** Only some CORRUPTION errors have a place. */
+    readonly place: DamagePlace | null;
+    constructor(code: ErrorCode, message: string, place?: DamagePlace | null);
+    get retry(): Retry;
+}
+
+/**
+ * The requests and replies of the binary protocol about job queues, and their limits. They are parts of the tables in
+ * binary-request-format.ts and binary-reply-format.ts. Clients on other runtimes share this file.
+ */
+
+/** A waiting job is due, and a delayed one is not. */
+declare const JOB_STATES: readonly ["waiting", "delayed", "running", "failed"];
+type JobState = (typeof JOB_STATES)[number];
+type JobCounts = Readonly<Record<JobState, number>>;
+
+/** The interface of job queues. Types only. */
+
+interface QueueOptions<T> {
+    /** The bucket of the queue, which decides the rights and the quota (default: `queues`). The first use creates it. */
+    readonly bucket?: string;
+    /** Default: JSON. */
+    readonly codec?: Codec<T>;
+    /** Validates each value when it is added, and again before its handler runs. */
+    readonly schema?: StandardSchema<T>;
+    /** The most runs of a job (default: 5). A job keeps the number of its producer, if that has named one. */
+    readonly attempts?: number;
+    /** The delay before the second run (default: 1,000). It doubles with each further one, up to an hour. */
+    readonly backoffMs?: number;
+    /** The time after which the job of a dead worker runs again (default: 30,000). A live worker renews the lease. */
+    readonly leaseMs?: number;
+    /** A run that takes longer counts as failed, and its `signal` aborts (default: no limit). */
+    readonly timeLimitMs?: number;
+}
+interface JobOptions {
+    /** While the queue has a job with this id, also a failed one, nothing is added. */
+    readonly id?: string;
+    /** The job is due after this time, or else `at` that time of the database's clock. Default: at once. */
+    readonly delayMs?: number;
+    readonly at?: Date | number;
+}
+/** One run of a job. */
+interface Job<T> {
+    readonly id: string;
+    readonly value: T;
+    /** 1 in the first run. */
+    readonly attempt: number;
+    /** Aborts when this run can no longer finish the job, because its lease is lost or its time is over. */
+    readonly signal: AbortSignal;
+}
+/** A job as the database has it. */
+interface JobInfo<T> {
+    readonly id: string;
+    readonly state: JobState;
+    /** Undefined if the codec or the schema refuses it. */
+    readonly value: T | undefined;
+    /** The number of runs that have begun. */
+    readonly attempt: number;
+    /** When the job is due, when its lease ends, or when it has failed. */
+    readonly time: Date;
+    /** The error of the last run, unless the job is running. */
+    readonly error: string | undefined;
+}
+interface WorkOptions<T> {
+    /** The most handlers that run at once (default: 1). */
+    readonly concurrency?: number;
+    /**
+     * Hears of each error: those of the database, after which the worker continues, and with their `job` those of
+     * handlers and lost leases. Without it, an error of the database causes one warning.
+     */
+    readonly onError?: (error: Error, job?: Job<T>) => void;
+}
+interface JobWorker extends AsyncDisposable, Disposable {
+    /** Takes no further job, and waits for the running ones. A handler must not await it. */
+    close(): Promise<void>;
+}
+interface JobListOptions extends CallOptions {
+    /** Default: all jobs. */
+    readonly limit?: number;
+}
+interface JobAdds<T, Options> {
+    /** Returns the id of the new job, or null if a job with the chosen `id` exists. */
+    add(value: T, options?: Options & {
+        readonly id?: undefined;
+    }): Promise<string>;
+    add(value: T, options: Options): Promise<string | null>;
+}
+interface Queue<T> extends JobAdds<T, JobOptions & CallOptions> {
+    readonly name: string;
+    /**
+     * Starts a worker. A job is done when its handler returns. If the handler throws, the job runs again after a delay,
+     * unless that was its last attempt or the error is a `PermanentJobError`.
+     */
+    work(handler: (job: Job<T>) => unknown, options?: WorkOptions<T>): JobWorker;
+    get(id: string, options?: CallOptions): Promise<JobInfo<T> | undefined>;
+    /** The jobs in a state, in the order of their times; running ones in no order. */
+    list(state: JobState, options?: JobListOptions): AsyncIterableIterator<JobInfo<T>>;
+    counts(options?: CallOptions): Promise<JobCounts>;
+    /** Makes a failed job due, with all its attempts. False if no failed job has this id. */
+    retry(id: string, options?: CallOptions): Promise<boolean>;
+    /** Removes a job in any state; a running one loses its lease. False if no job has this id. */
+    remove(id: string, options?: CallOptions): Promise<boolean>;
+    /** Removes all jobs, a page at a time. Jobs that are added meanwhile may stay. */
+    clear(options?: CallOptions): Promise<void>;
+}
+/** A queue in a transaction. Its changes take effect exactly if the transaction commits. */
+interface TransactionQueue<T> extends JobAdds<T, JobOptions> {
+    /**
+     * Finishes the job of a handler, so that the transaction's writes happen once. The transaction fails with
+     * `LeaseLostError` if the lease is lost.
+     */
+    finish(job: Job<T>): Promise<void>;
+}
+interface DatabaseQueues {
+    /** Returns a handle to a job queue, without sending a request. */
+    queue<T = unknown>(name: string, options?: QueueOptions<T>): Queue<T>;
+}
+interface TransactionQueues {
+    /** Opens a queue in the transaction. Pass its name, or a queue of the database to use its options. */
+    queue<T = unknown>(queue: string | Queue<T>, options?: QueueOptions<T>): TransactionQueue<T>;
+}
+
 /**
  * The interface of a database, the same over the network (`connect`) and inside the process. Types only; bucket.ts and
  * channel-database.ts implement it.
@@ -1257,7 +1719,7 @@ interface LockOptions {
     /** Takes shared locks, which other transactions may hold on the same keys. */
     readonly shared?: boolean;
 }
-interface Transaction {
+interface Transaction extends TransactionQueues {
     /** 1 in the first run of the function, 2 in its first repetition, and so on. */
     readonly attempt: number;
     /** Opens a bucket in the transaction. Pass its name, or a bucket of the database to use its codec and schema. */
@@ -1360,7 +1822,7 @@ interface Buckets extends BucketMoves {
     /** Counts the keys of a bucket by scanning all of them. Rejects with NO_BUCKET if it does not exist. */
     count(name: string, options?: CallOptions): Promise<number>;
 }
-interface Database extends AsyncDisposable, DatabaseIntegrity, DatabaseGrowth {
+interface Database extends AsyncDisposable, DatabaseIntegrity, DatabaseGrowth, DatabaseQueues, DatabaseMessages {
     /** Returns a handle to a bucket, without sending a request. If the bucket does not exist, the first call rejects. */
     bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): Bucket<T, K>;
     readonly buckets: Buckets;
@@ -1446,298 +1908,6 @@ interface ConnectOptions extends TrustOptions {
 declare function connect(options: ConnectOptions): Promise<Database>;
 /** Connects to `envelopedb://user:password@host:9001,host2:9001`, or with TLS to `envelopedbs://…`. */
 declare function connect(url: string | URL, options?: Partial<ConnectOptions>): Promise<Database>;
-
-/**
- * The closed set of errors that disk, network and callers can cause. A code is part of the interface of every protocol
- * and never changes its meaning. `retry` tells the caller what it may do:
- *
- *   safe     nothing was executed; the same request may be sent again
- *   decide   nothing was executed, because the data is not as the request expects: read it, then decide what to send
- *   unknown  it may have been executed; only an idempotent request may be sent again
- *   never    sending the same request again gives the same error
- */
-type Retry = "decide" | "never" | "safe" | "unknown";
-declare const ERRORS: {
-    readonly INVALID_ARGUMENT: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 400;
-        readonly grpc: "InvalidArgument";
-    };
-    readonly PROTOCOL: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 400;
-        readonly grpc: "InvalidArgument";
-    };
-    readonly CONFIG: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 400;
-        readonly grpc: "InvalidArgument";
-    };
-    readonly CROSS_SHARD: {
-        readonly retry: "never";
-        readonly word: "CROSSSLOT";
-        readonly http: 400;
-        readonly grpc: "InvalidArgument";
-    };
-    readonly UNAUTHENTICATED: {
-        readonly retry: "never";
-        readonly word: "NOAUTH";
-        readonly http: 401;
-        readonly grpc: "Unauthenticated";
-    };
-    readonly BAD_CREDENTIALS: {
-        readonly retry: "never";
-        readonly word: "WRONGPASS";
-        readonly http: 401;
-        readonly grpc: "Unauthenticated";
-    };
-    readonly FORBIDDEN: {
-        readonly retry: "never";
-        readonly word: "NOPERM";
-        readonly http: 403;
-        readonly grpc: "PermissionDenied";
-    };
-    readonly NO_BUCKET: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 404;
-        readonly grpc: "NotFound";
-    };
-    readonly NO_KEY: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 404;
-        readonly grpc: "NotFound";
-    };
-    readonly NO_MEMBER: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 404;
-        readonly grpc: "NotFound";
-    };
-    readonly NO_INDEX: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 404;
-        readonly grpc: "NotFound";
-    };
-    readonly DUPLICATE: {
-        readonly retry: "decide";
-        readonly word: "DUPLICATE";
-        readonly http: 409;
-        readonly grpc: "AlreadyExists";
-    };
-    readonly BUCKET_EXISTS: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 409;
-        readonly grpc: "AlreadyExists";
-    };
-    readonly MEMBER_EXISTS: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 409;
-        readonly grpc: "AlreadyExists";
-    };
-    readonly CONFLICT: {
-        readonly retry: "decide";
-        readonly word: "CONFLICT";
-        readonly http: 409;
-        readonly grpc: "Aborted";
-    };
-    readonly WRONGTYPE: {
-        readonly retry: "never";
-        readonly word: "WRONGTYPE";
-        readonly http: 409;
-        readonly grpc: "FailedPrecondition";
-    };
-    readonly APPEND_ONLY: {
-        readonly retry: "never";
-        readonly word: "APPENDONLY";
-        readonly http: 409;
-        readonly grpc: "FailedPrecondition";
-    };
-    readonly DEADLOCK: {
-        readonly retry: "decide";
-        readonly word: "DEADLOCK";
-        readonly http: 409;
-        readonly grpc: "Aborted";
-    };
-    readonly ABORTED: {
-        readonly retry: "decide";
-        readonly word: "ABORTED";
-        readonly http: 409;
-        readonly grpc: "Aborted";
-    };
-    readonly HISTORY_GONE: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 410;
-        readonly grpc: "OutOfRange";
-    };
-    readonly TOO_LARGE: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 413;
-        readonly grpc: "ResourceExhausted";
-    };
-    readonly NOT_AN_INTEGER: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 422;
-        readonly grpc: "FailedPrecondition";
-    };
-    readonly NOT_A_FLOAT: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 422;
-        readonly grpc: "FailedPrecondition";
-    };
-    readonly NOT_JSON: {
-        readonly retry: "never";
-        readonly word: "NOTJSON";
-        readonly http: 422;
-        readonly grpc: "FailedPrecondition";
-    };
-    readonly SCHEMA_VIOLATION: {
-        readonly retry: "never";
-        readonly word: "SCHEMA";
-        readonly http: 422;
-        readonly grpc: "InvalidArgument";
-    };
-    readonly OVERFLOW: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 422;
-        readonly grpc: "OutOfRange";
-    };
-    readonly RATE_LIMITED: {
-        readonly retry: "safe";
-        readonly word: "RATELIMIT";
-        readonly http: 429;
-        readonly grpc: "ResourceExhausted";
-    };
-    readonly CANCELLED: {
-        readonly retry: "unknown";
-        readonly word: "UNKNOWN";
-        readonly http: 499;
-        readonly grpc: "Canceled";
-    };
-    readonly CORRUPTION: {
-        readonly retry: "never";
-        readonly word: "IOERR";
-        readonly http: 500;
-        readonly grpc: "DataLoss";
-    };
-    readonly MISSING_FILE: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 500;
-        readonly grpc: "DataLoss";
-    };
-    readonly IO: {
-        readonly retry: "never";
-        readonly word: "IOERR";
-        readonly http: 500;
-        readonly grpc: "Internal";
-    };
-    readonly DIRECTORY_IN_USE: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 500;
-        readonly grpc: "Internal";
-    };
-    readonly FOREIGN_DIRECTORY: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 500;
-        readonly grpc: "Internal";
-    };
-    readonly NEWER_FORMAT: {
-        readonly retry: "never";
-        readonly word: "ERR";
-        readonly http: 500;
-        readonly grpc: "Internal";
-    };
-    readonly UNAVAILABLE: {
-        readonly retry: "safe";
-        readonly word: "TRYAGAIN";
-        readonly http: 503;
-        readonly grpc: "Unavailable";
-    };
-    readonly OVERLOADED: {
-        readonly retry: "safe";
-        readonly word: "BUSY";
-        readonly http: 503;
-        readonly grpc: "Unavailable";
-    };
-    readonly SHUTTING_DOWN: {
-        readonly retry: "safe";
-        readonly word: "TRYAGAIN";
-        readonly http: 503;
-        readonly grpc: "Unavailable";
-    };
-    readonly FENCED: {
-        readonly retry: "safe";
-        readonly word: "TRYAGAIN";
-        readonly http: 503;
-        readonly grpc: "Unavailable";
-    };
-    readonly NO_QUORUM: {
-        readonly retry: "safe";
-        readonly word: "NOQUORUM";
-        readonly http: 503;
-        readonly grpc: "Unavailable";
-    };
-    readonly UNKNOWN_OUTCOME: {
-        readonly retry: "unknown";
-        readonly word: "UNKNOWN";
-        readonly http: 504;
-        readonly grpc: "Unknown";
-    };
-    readonly SESSION_GONE: {
-        readonly retry: "unknown";
-        readonly word: "UNKNOWN";
-        readonly http: 504;
-        readonly grpc: "Unknown";
-    };
-    readonly DEADLINE_EXCEEDED: {
-        readonly retry: "unknown";
-        readonly word: "UNKNOWN";
-        readonly http: 504;
-        readonly grpc: "DeadlineExceeded";
-    };
-    readonly DISKFULL: {
-        readonly retry: "safe";
-        readonly word: "DISKFULL";
-        readonly http: 507;
-        readonly grpc: "ResourceExhausted";
-    };
-    readonly QUOTA_EXCEEDED: {
-        readonly retry: "safe";
-        readonly word: "QUOTA";
-        readonly http: 507;
-        readonly grpc: "ResourceExhausted";
-    };
-};
-type ErrorCode = keyof typeof ERRORS;
-/** Place and kind of a damage. */
-interface DamagePlace {
-    readonly file: string;
-    readonly offset: number;
-    readonly what: string;
-}
-declare class EnvelopeError extends Error {
-    readonly name: string;
-    readonly code: ErrorCode;
-    /** Only some CORRUPTION errors have a place. */
-    readonly place: DamagePlace | null;
-    constructor(code: ErrorCode, message: string, place?: DamagePlace | null);
-    get retry(): Retry;
-}
 
 /**
  * One class for each stable code (core/errors.ts), so that `catch` can distinguish errors by `instanceof` as well as by
@@ -1905,6 +2075,14 @@ declare class SchemaError extends InvalidArgumentError {
     readonly issues: readonly SchemaIssue[];
     constructor(message: string, issues: readonly SchemaIssue[]);
 }
+/** The lease of a job has ended, or the job was removed. Its worker can no longer finish it. */
+declare class LeaseLostError extends AbortedError {
+    constructor(message: string);
+}
+/** The handler of a job throws this to make the job fail without further attempts. */
+declare class PermanentJobError extends Error {
+    readonly name: string;
+}
 /**
  * Creates the error of a code.
  *
@@ -1923,5 +2101,5 @@ declare function decodeTuple(key: Uint8Array): Tuple;
  */
 declare function structured<T>(): Codec<T>;
 
-export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, DuplicateError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SchemaViolationError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text };
-export type { AlterOptions, Batch, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, JsonSchema, Key, KeyEntry, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, MemberInfo, MemberSet, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NearestOptions, Neighbour, Operators, Page, PageOptions, PastBucket, PastTime, PlanOptions, PutOptions, Query, ReadMode, ReadOptions, Retry, ScanOptions, SchemaCheckOptions, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, Written };
+export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, DuplicateError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, LeaseLostError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PermanentJobError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SchemaViolationError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text };
+export type { AlterOptions, Batch, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseMessages, DatabaseQueues, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, Job, JobAdds, JobCounts, JobInfo, JobListOptions, JobOptions, JobState, JobWorker, JsonSchema, Key, KeyEntry, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, MemberInfo, MemberSet, Message, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NearestOptions, Neighbour, Operators, Page, PageOptions, PastBucket, PastTime, PlanOptions, PublishOptions, PutOptions, Query, Queue, QueueOptions, ReadMode, ReadOptions, Retry, ScanOptions, SchemaCheckOptions, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, SubscribeOptions, Subscription, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionQueue, TransactionQueues, TransactionScanOptions, TrustOptions, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, WorkOptions, Written };

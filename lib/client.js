@@ -264,7 +264,7 @@ function newError(code, message, retry, cause) {
 function errorOf(code, message, retry, cause) {
   return newError(code, message, retry, cause);
 }
-var CorruptionError, IoError, DiskFullError, UnavailableError, OverloadedError, UnknownOutcomeError, ShuttingDownError, FencedError, InvalidArgumentError, TooLargeError, NoBucketError, BucketExistsError, NotAnIntegerError, OverflowError, NotJsonError, ProtocolError, ConfigError, DirectoryInUseError, ForeignDirectoryError, NewerFormatError, MissingFileError, HistoryGoneError, SessionGoneError, MemberExistsError, NoMemberError, NoQuorumError, UnauthenticatedError, BadCredentialsError, ForbiddenError, RateLimitedError, QuotaExceededError, CrossShardError, ConflictError, WrongTypeError, AppendOnlyError, DuplicateError, NoIndexError, SchemaViolationError, DeadlockError, AbortedError, NotAFloatError, NoKeyError, DeadlineExceededError, CancelledError, SchemaError, CLASSES;
+var CorruptionError, IoError, DiskFullError, UnavailableError, OverloadedError, UnknownOutcomeError, ShuttingDownError, FencedError, InvalidArgumentError, TooLargeError, NoBucketError, BucketExistsError, NotAnIntegerError, OverflowError, NotJsonError, ProtocolError, ConfigError, DirectoryInUseError, ForeignDirectoryError, NewerFormatError, MissingFileError, HistoryGoneError, SessionGoneError, MemberExistsError, NoMemberError, NoQuorumError, UnauthenticatedError, BadCredentialsError, ForbiddenError, RateLimitedError, QuotaExceededError, CrossShardError, ConflictError, WrongTypeError, AppendOnlyError, DuplicateError, NoIndexError, SchemaViolationError, DeadlockError, AbortedError, NotAFloatError, NoKeyError, DeadlineExceededError, CancelledError, SchemaError, LeaseLostError, PermanentJobError, CLASSES;
 var init_errors2 = __esm(() => {
   init_errors();
   init_exact_json();
@@ -379,6 +379,14 @@ var init_errors2 = __esm(() => {
       super(message);
       this.issues = issues;
     }
+  };
+  LeaseLostError = class LeaseLostError extends AbortedError {
+    constructor(message) {
+      super(message, "never");
+    }
+  };
+  PermanentJobError = class PermanentJobError extends Error {
+    name = "PermanentJobError";
   };
   CLASSES = {
     CORRUPTION: CorruptionError,
@@ -1055,6 +1063,9 @@ function isLedger(settings) {
 function isState(settings) {
   return settings?.integrity === "state";
 }
+function isForQueues(settings) {
+  return settings.queues === "on";
+}
 function kindOf(settings) {
   if (isQuorum(settings))
     return "quorum";
@@ -1062,6 +1073,8 @@ function kindOf(settings) {
     return "ledger";
   if (isState(settings))
     return "state";
+  if (isForQueues(settings))
+    return "queues";
   return settings.placement === "single" ? "single" : "plain";
 }
 function supports(settings, capability) {
@@ -1082,8 +1095,8 @@ var init_bucket_kinds = __esm(() => {
     watches: { refusedBy: ["quorum"], what: "a watch of changes", instead: orRaft("scans") },
     notifications: { refusedBy: ["quorum"], what: "a keyspace notification", instead: orRaft("PUBLISH after each write") },
     tracking: { refusedBy: ["quorum"], what: "CLIENT TRACKING", instead: orRaft("a connection without a cache") },
-    indexes: { refusedBy: ["quorum"], what: "an index, a query or a vector search" },
-    schemas: { refusedBy: ["quorum"], what: "a schema" },
+    indexes: { refusedBy: ["quorum", "queues"], what: "an index, a query or a vector search" },
+    schemas: { refusedBy: ["quorum", "queues"], what: "a schema" },
     orderedSettings: { refusedBy: ["quorum"], what: "the setting" },
     syncReads: { refusedBy: ["quorum"], what: "getSync or scanSync", instead: "get and scan" },
     collections: {
@@ -1092,10 +1105,11 @@ var init_bucket_kinds = __esm(() => {
       because: "holds only strings",
       instead: orRaft("strings only")
     },
-    caching: { refusedBy: ["quorum", "ledger"], what: "eviction or a default expiry", because: "keeps its records" },
+    caching: { refusedBy: ["quorum", "ledger", "queues"], what: "eviction or a default expiry", because: "keeps its records" },
+    spreading: { refusedBy: ["queues"], what: "spreading over shards" },
     removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
     proofs: {
-      refusedBy: ["plain", "single", "quorum"],
+      refusedBy: ["plain", "single", "quorum", "queues"],
       what: "a root, a proof or a ledger (ROOT, PROVE, LEDGER)",
       because: "keeps no hashes for proofs: it was not created with INTEGRITY ledger or state",
       instead: "a bucket with the setting integrity"
@@ -1239,7 +1253,7 @@ function showSettings(settings, key) {
 function settingTexts(settings) {
   return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
 }
-var HISTORY_FEATURE = 11, PLACEMENT_FEATURE = 22, INTEGRITY_FEATURE = 24, CACHE_FEATURE = 80, DEFAULT_BATCH = 1000, DAY_MS = 86400000, RETENTION_MS_MAX, COUNT_MAX, BYTE_LIMIT, RETENTION, DURABILITY, BATCH, REPLICAS, LEVEL, MAXMEMORY_POLICY, TABLE, BUCKET_SETTINGS, CHANGEABLE_SETTINGS, UNSET, CACHE_FIELDS, ORDERED_FIELDS;
+var HISTORY_FEATURE = 11, PLACEMENT_FEATURE = 22, INTEGRITY_FEATURE = 24, CACHE_FEATURE = 80, QUEUES_FEATURE = 160, DEFAULT_BATCH = 1000, DAY_MS = 86400000, RETENTION_MS_MAX, COUNT_MAX, BYTE_LIMIT, RETENTION, DURABILITY, BATCH, REPLICAS, LEVEL, MAXMEMORY_POLICY, SWITCH, TABLE, BUCKET_SETTINGS, CHANGEABLE_SETTINGS, UNSET, CACHE_FIELDS, ORDERED_FIELDS;
 var init_bucket_settings = __esm(() => {
   init_bucket_kinds();
   init_levels();
@@ -1296,6 +1310,10 @@ var init_bucket_settings = __esm(() => {
     "volatile-random",
     "volatile-ttl"
   ]);
+  SWITCH = {
+    ...choice(["off", "on"]),
+    parse: (text) => /^(on|true|yes)$/i.test(text) ? "on" : /^(off|false|no)$/i.test(text) ? "off" : null
+  };
   TABLE = [
     {
       field: "durability",
@@ -1500,6 +1518,18 @@ var init_bucket_settings = __esm(() => {
       feature: CACHE_FEATURE,
       isChangeable: true,
       isCopiedToShards: false
+    },
+    {
+      field: "queues",
+      name: "queues",
+      word: "queues",
+      label: "Queues",
+      description: "Whether the bucket holds the job queues of the typed client. It then lies in a single shard.",
+      type: SWITCH,
+      right: "admin",
+      feature: QUEUES_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: false
     }
   ];
   BUCKET_SETTINGS = TABLE;
@@ -1513,6 +1543,7 @@ var init_bucket_settings = __esm(() => {
     "changesMs",
     "placement",
     "integrity",
+    "queues",
     ...CACHE_FIELDS
   ];
 });
@@ -1570,7 +1601,7 @@ function warnOnce(subject, text) {
 var CALL, KEY, CONDITION, LIFETIME, EXPIRY, READ, PUT, RANGE, SCAN, COUNT, namesOf = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [
   [name, true],
   [field, true]
-])), TLS, CONNECT, OPTIONS, WARNINGS_MAX = 100, warned, PLACE_FIELDS, STRICT2;
+])), JOB, TLS, CONNECT, OPTIONS, WARNINGS_MAX = 100, warned, PLACE_FIELDS, STRICT2;
 var init_known_options = __esm(() => {
   init_bucket_settings();
   init_errors2();
@@ -1584,6 +1615,7 @@ var init_known_options = __esm(() => {
   RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
   SCAN = { ...KEY, ...RANGE, versions: true, partition: true };
   COUNT = { ...KEY, prefix: true, start: true, end: true };
+  JOB = { id: true, delayMs: true, at: true };
   TLS = { ca: true, cert: true, key: true, serverName: true };
   CONNECT = {
     nodes: true,
@@ -1636,6 +1668,8 @@ var init_known_options = __esm(() => {
     pop: { waitMs: true, signal: true },
     watch: { ...CALL, since: true, previous: true },
     "the target of a watch": { prefix: true },
+    publish: { ...CALL, bucket: true, codec: true },
+    subscribe: { ...CALL, bucket: true, codec: true, onMissed: true, onInvalid: true },
     migrate: { ...CALL, prefix: true, after: true, onProgress: true },
     "schemas.check": { ...CALL, version: true, schema: true },
     "batch.put": { ...CONDITION, ...EXPIRY },
@@ -1659,6 +1693,20 @@ var init_known_options = __esm(() => {
       s3Region: true,
       encryptionKey: true
     },
+    queue: {
+      bucket: true,
+      codec: true,
+      schema: true,
+      attempts: true,
+      backoffMs: true,
+      leaseMs: true,
+      timeLimitMs: true
+    },
+    "queue.add": { ...CALL, ...JOB },
+    "queue.add in a transaction": JOB,
+    "queue.list": { ...CALL, limit: true },
+    "queue.work": { concurrency: true, onError: true },
+    "a call on a queue": CALL,
     connect: CONNECT,
     tls: TLS
   };
@@ -1670,9 +1718,17 @@ var init_known_options = __esm(() => {
     "the time of expire",
     "batch.increment",
     "scanPage",
+    "publish",
+    "subscribe",
     "migrate",
     "grow",
-    "growth.plan"
+    "growth.plan",
+    "queue",
+    "queue.add",
+    "queue.add in a transaction",
+    "queue.list",
+    "queue.work",
+    "a call on a queue"
   ]);
 });
 
@@ -2945,6 +3001,73 @@ var init_find_request_format = __esm(() => {
   };
 });
 
+// src/wire/queue-format.ts
+function queueNameProblem(name) {
+  const isValid = name.length > 0 && name.length <= QUEUE_NAME_BYTES_MAX && !name.includes(0);
+  return isValid ? null : `the name of a queue has 1 to ${QUEUE_NAME_BYTES_MAX} bytes, and no zero byte`;
+}
+function jobIdProblem({ length }) {
+  return length > 0 && length <= JOB_ID_BYTES_MAX ? null : `the id of a job has 1 to ${JOB_ID_BYTES_MAX} bytes`;
+}
+var QUEUE_NAME_BYTES_MAX = 128, JOB_ID_BYTES_MAX = 256, JOB_ERROR_BYTES_MAX = 1024, ADDS_MAX = 32, JOBS_MAX = 256, LEASE_TOKEN_BYTES = 14, JOB_STATES, NAME_BYTES_MAX2 = 1024, once, BUCKET, QUEUE, newJob, job, report, QUEUE_REQUESTS, QUEUE_REPLIES;
+var init_queue_format = __esm(() => {
+  init_binary_operation_format();
+  init_pack_fields();
+  JOB_STATES = ["waiting", "delayed", "running", "failed"];
+  once = { write: encodeOnce, read: decodeOnce };
+  BUCKET = { deadlineMs: count, bucket: text3(NAME_BYTES_MAX2) };
+  QUEUE = { ...BUCKET, queue: bytes2 };
+  newJob = struct({ id: bytes2, isIdChosen: bool, atMs: orNil(count), delayMs: count, order: count, value: bytes2 });
+  job = struct({
+    id: bytes2,
+    state: oneOf(JOB_STATES),
+    attempt: count32,
+    attempts: count32,
+    timeMs: count,
+    place: bytes2,
+    error: bytes2,
+    value: orNil(bytes2)
+  });
+  report = struct({
+    outcome: oneOf(["running", "done", "repeated", "failed", "returned"]),
+    id: bytes2,
+    token: bytes2,
+    attempt: count32,
+    attempts: count32,
+    valueBytes: count32,
+    place: bytes2,
+    delayMs: count,
+    error: bytes2
+  });
+  QUEUE_REQUESTS = {
+    checkQueues: [85, BUCKET],
+    addJobs: [86, { ...QUEUE, once, transaction: orNil(count), attempts: count32, jobs: listOf(newJob, ADDS_MAX) }],
+    workJobs: [
+      87,
+      {
+        ...QUEUE,
+        reports: listOf(report, JOBS_MAX),
+        count: count32,
+        token: bytes2,
+        isRepeated: bool,
+        leaseMs: count32,
+        attempts: count32
+      }
+    ],
+    awaitJobs: [88, { ...QUEUE, waitMs: count32 }],
+    finishJob: [89, { ...QUEUE, transaction: count, id: bytes2, token: bytes2 }],
+    findJob: [90, { ...QUEUE, id: bytes2 }],
+    listJobs: [91, { ...QUEUE, state: oneOf(JOB_STATES), cursor: orNil(bytes2), count: count32 }],
+    countJobs: [92, QUEUE],
+    changeJob: [93, { ...QUEUE, once, id: bytes2, change: oneOf(["retry", "remove"]) }],
+    clearJobs: [94, { ...QUEUE, cursor: orNil(bytes2) }]
+  };
+  QUEUE_REPLIES = {
+    jobs: [180, { jobs: listOf(job), flags: listOf(bool), cursor: orNil(bytes2) }],
+    jobCounts: [181, { waiting: count, delayed: count, running: count, failed: count }]
+  };
+});
+
 // src/wire/binary-request-format.ts
 function readBatch(from, countMax = 0) {
   const count = from.array(from.remaining);
@@ -3002,7 +3125,7 @@ function dropRequest(bucket, { force = false, confirmed = false }) {
     return { type: "confirmedDropBucket", bucket, isForced: force === true };
   return { type: force === true ? "forceDropBucket" : "dropBucket", bucket };
 }
-var NAME_BYTES_MAX2 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket2, schemaText, mode, level, stamp, once, operation, operations, settingText, bound, point, RANGE2, SCAN2, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, SCHEMA_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC, RequestType;
+var NAME_BYTES_MAX3 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket2, schemaText, mode, level, stamp, once2, operation, operations, settingText, bound, point, RANGE2, SCAN2, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, SCHEMA_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC, RequestType;
 var init_binary_request_format = __esm(() => {
   init_errors();
   init_binary_format();
@@ -3010,6 +3133,7 @@ var init_binary_request_format = __esm(() => {
   init_find_request_format();
   init_message_pack();
   init_pack_fields();
+  init_queue_format();
   TOKEN_BYTES_MAX = 16 * 1024;
   TRACE_BYTES_MAX = 16 * 1024;
   WATCH_TOKEN_BYTES_MAX = 1024 * 1024;
@@ -3017,13 +3141,13 @@ var init_binary_request_format = __esm(() => {
   transaction = count;
   target = count32;
   credits = count32;
-  name2 = text3(NAME_BYTES_MAX2);
+  name2 = text3(NAME_BYTES_MAX3);
   bucket2 = name2;
   schemaText = text3(4 * 1024 * 1024);
   mode = oneOf(["linearizable", "lease", "follower", "stale"]);
   level = optional(name2);
   stamp = optional(unsigned64);
-  once = { write: encodeOnce, read: decodeOnce };
+  once2 = { write: encodeOnce, read: decodeOnce };
   operation = { write: encodeOperation, read: decodeOperation };
   operations = listOf(operation);
   settingText = text3(SETTING_BYTES_MAX);
@@ -3085,7 +3209,7 @@ var init_binary_request_format = __esm(() => {
       return closeRequest(from, extra, {
         type: "operation",
         deadlineMs: from.count(),
-        bucket: from.name(NAME_BYTES_MAX2),
+        bucket: from.name(NAME_BYTES_MAX3),
         mode: mode.read(from),
         staleMs: from.count(),
         once: decodeOnce(from),
@@ -3105,7 +3229,7 @@ var init_binary_request_format = __esm(() => {
       return closeRequest(from, extra, {
         type: "batch",
         deadlineMs: from.count(),
-        bucket: from.text(NAME_BYTES_MAX2),
+        bucket: from.text(NAME_BYTES_MAX3),
         mode: mode.read(from),
         staleMs: from.count(),
         once: decodeOnce(from),
@@ -3119,7 +3243,7 @@ var init_binary_request_format = __esm(() => {
     step: [18, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
     range: [19, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, ...SCAN2 }],
     lock: [20, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, isShared: bool, keys: listOf(bytes2) }],
-    commit: [21, { deadlineMs: deadlineMs2, transaction, once }],
+    commit: [21, { deadlineMs: deadlineMs2, transaction, once: once2 }],
     rollback: [22, { deadlineMs: deadlineMs2, transaction }],
     settle: [23, { deadlineMs: deadlineMs2, once: requiredOnce }]
   };
@@ -3218,12 +3342,15 @@ var init_binary_request_format = __esm(() => {
         limit: optional(count)
       }
     ],
+    publish: [73, { deadlineMs: deadlineMs2, bucket: bucket2, channel: bytes2, payload: bytes2 }],
+    subscribe: [74, { deadlineMs: deadlineMs2, bucket: bucket2, channel: bytes2, credits }],
     trace: [39, { target, traceparent: text3(TRACE_BYTES_MAX), tracestate: text3(TRACE_BYTES_MAX) }],
     ...TRANSACTION_REQUESTS,
     ...PAST_REQUESTS,
     ...BUCKET_REQUESTS,
     ...INTEGRITY_REQUESTS,
-    ...FIND_REQUESTS
+    ...FIND_REQUESTS,
+    ...QUEUE_REQUESTS
   };
   CODEC = messages(REQUESTS);
   RequestType = CODEC.numbers;
@@ -3293,14 +3420,18 @@ function decodeReply(type, from) {
   return reply;
 }
 function isLastReply(reply) {
-  return reply.type === "page" ? reply.isLast : reply.type !== "changes";
+  return reply.type === "page" ? reply.isLast : reply.type !== "changes" && reply.type !== "message";
 }
-var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entries, bucket3, figureFields, figure, compression, shardCount, layout, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC2, ReplyType;
+function messageCredits(payload) {
+  return MESSAGE_CREDITS + payload.length;
+}
+var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entries, bucket3, figureFields, figure, compression, shardCount, layout, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC2, ReplyType, MESSAGE_CREDITS = 64;
 var init_binary_reply_format = __esm(() => {
   init_errors();
   init_binary_request_format();
   init_message_pack();
   init_pack_fields();
+  init_queue_format();
   init_key_types();
   TEXT_BYTES_MAX = 1024 * 1024;
   CHANGES = [null, "added", "changed", "deleted"];
@@ -3540,10 +3671,12 @@ var init_binary_reply_format = __esm(() => {
     snapshot: [148, { version: unsigned64, id: count, node: words }],
     versions: [149, { isLast: bool, entries }],
     changes: [153, { token: words, changes: listOf(change) }],
+    message: [174, { event: oneOf(["begun", "published", "missed"]), payload: bytes2 }],
     schemas: [165, { versions: listOf(struct({ version: count, json: words, isEnforced: bool })) }],
     violations: [166, { violations: listOf(violation), checked: count, cursor: words }],
     ...INTEGRITY_REPLIES,
     ...FIND_REPLIES,
+    ...QUEUE_REPLIES,
     ...operationReplies(0)
   };
   CODEC2 = messages(REPLIES);
@@ -3626,9 +3759,11 @@ function judgeLoss(reason, wasSent, isRepeatable) {
 function lostError(reason) {
   return new UnknownOutcomeError(`${reason}; it may have been executed`);
 }
+function isOutdated({ code, message }) {
+  return code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
+}
 function errorFrom({ code, message, retry }) {
-  const isOutdated = code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
-  if (isOutdated)
+  if (isOutdated({ code, message }))
     return errorOf(code, `${message}: this call needs a newer build on every member`, retry);
   return errorOf(code, withRemedy(code, message), retry);
 }
@@ -3759,7 +3894,7 @@ class SocketChannel {
       return;
     }
     this.#sent.set(id, sink);
-    if (request.type === "watch" || request.type === "awaitElement")
+    if (LASTING.has(request.type))
       this.#watches.add(id);
   }
   #sendHeld() {
@@ -3914,7 +4049,7 @@ function helloOf(settings, credentials) {
     watchesTopology: true
   };
 }
-var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.6.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
+var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.7.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT, LASTING;
 var init_socket_channel = __esm(() => {
   init_byte_writer();
   init_errors();
@@ -3931,6 +4066,12 @@ var init_socket_channel = __esm(() => {
   checksum = native === undefined ? portableChecksum : (bytes, start, end) => native(bytes.subarray(start, end));
   REPLY_BYTES_MAX = 256 * 1024 * 1024;
   WRITER_BYTES_KEPT = 256 * 1024;
+  LASTING = new Set([
+    "watch",
+    "subscribe",
+    "awaitElement",
+    "awaitJobs"
+  ]);
 });
 
 // src/client/target.ts
@@ -5214,7 +5355,7 @@ class RetryingCaller {
       let request = call.request(deadline.remainingMs, claim?.once ?? null);
       if (request.type === "operation" || request.type === "batch" || request.type === "count")
         request = this.leveledFor(channel, request, call.kind !== "read");
-      const outcome = await exchange(channel, request, deadline);
+      const outcome = await exchange(call, channel, request, deadline);
       if (outcome.kind === "late") {
         const isLeftOpen = call.kind !== "read" && (doubt !== null || outcome.wasSent);
         throw deadlineError(deadline, isLeftOpen, last);
@@ -5225,16 +5366,17 @@ class RetryingCaller {
       const { error } = verdict;
       if (error.code === "SESSION_GONE" && claim !== null && doubt === null)
         throw new SessionLost;
-      if (verdict.kind === "failed")
+      const isPassed = call.passesOldNodes === true && isOutdated(error);
+      if (verdict.kind === "failed" && !isPassed)
         throw lastError(error, doubt);
-      if (verdict.inDoubt && call.kind !== "read")
+      if (verdict.kind === "again" && verdict.inDoubt && call.kind !== "read")
         doubt = error;
       if (claim !== null && performance.now() > claim.session.endsAt)
         throw lastError(error, doubt);
       last = error;
       avoided = channel;
       this.#retrying?.(error, channel);
-      if (call.isQuorum === true && error.code === "NO_QUORUM") {
+      if (isPassed || call.isQuorum === true && error.code === "NO_QUORUM") {
         refusers = (refusers ?? new Set).add(channel.node);
         next = await this.nodes.otherThan(refusers, deadline);
         if (next === null)
@@ -5295,16 +5437,17 @@ function asWhole(outcome) {
   const reply = outcome.reply.results.find((one) => one.type === "error" && one.code !== "TOO_LARGE" && one.code !== "WRONGTYPE" && one.version === undefined);
   return reply === undefined ? outcome : { kind: "reply", reply };
 }
-async function exchange(channel, request, deadline) {
+async function exchange(call, channel, request, deadline) {
   if (deadline.over !== null)
     return { kind: "late", wasSent: false };
   let id = 0;
   const outcome = await deadline.until((finish) => {
-    id = channel.send(request, {
+    const sink = {
       traceparent: deadline.traceparent,
       replied: (reply) => finish({ kind: "reply", reply }),
       lost: (reason, wasSent) => finish({ kind: "lost", reason, wasSent })
-    });
+    };
+    id = call.send === undefined ? channel.send(request, sink) : call.send(channel, request, sink);
   });
   return outcome ?? { kind: "late", wasSent: channel.drop(id) };
 }
@@ -8682,6 +8825,276 @@ var init_growth_calls = __esm(() => {
   init_retry_policy();
 });
 
+// src/client/messages/channel-subscription.ts
+function warnOfInvalid(channel) {
+  const text = `EnvelopeDB skips the messages of the channel ${JSON.stringify(channel)} that do not decode`;
+  return (error) => warnOnce("invalid message", `${text}: ${error}; set the option codec or onInvalid`);
+}
+var WINDOW_CREDITS, KEEP_ALIVE_MS2 = 3600000, OUTDATED_PAUSE_MS = 1000, MISSED, ChannelSubscription;
+var init_channel_subscription = __esm(() => {
+  init_binary_reply_format();
+  init_codec();
+  init_errors2();
+  init_known_options();
+  init_call_deadline();
+  init_caller_frames();
+  init_retry_policy();
+  init_retrying_caller();
+  WINDOW_CREDITS = 256 * 1024;
+  MISSED = Symbol("missed");
+  ChannelSubscription = class ChannelSubscription {
+    ready;
+    #caller;
+    #name;
+    #bucket;
+    #options;
+    #ended = new AbortController;
+    #unlisteners = [];
+    #messages = this.#read(callOrigin());
+    #arrived = [];
+    #heldCredits = 0;
+    #stream = null;
+    #hasBegun = false;
+    #failure = null;
+    #wake = () => {
+      return;
+    };
+    constructor(caller, name, bucket, options) {
+      this.#caller = caller;
+      this.#name = name;
+      this.#bucket = bucket;
+      this.#options = options;
+      if (options.signal?.aborted === true)
+        this.close();
+      else if (!caller.isClosing) {
+        for (const signal of [caller.closing, options.signal])
+          if (signal != null)
+            this.#unlisteners.push(onAbort(signal, () => this.close()));
+      }
+      this.ready = caller.isClosing ? Promise.reject(caller.closedError()) : this.#begin(null);
+      this.ready.catch((cause) => this.#fail(cause));
+    }
+    next() {
+      return this.#messages.next();
+    }
+    return() {
+      this.close();
+      return this.#messages.return();
+    }
+    [Symbol.asyncIterator]() {
+      return this;
+    }
+    [Symbol.dispose]() {
+      this.close();
+    }
+    close() {
+      this.#ended.abort(this.#options.signal?.reason);
+      this.#arrived = [];
+      this.#release();
+    }
+    get #isEnded() {
+      return this.#ended.signal.aborted;
+    }
+    #fail(cause) {
+      this.#failure = { cause };
+      this.#release();
+    }
+    #release() {
+      for (const unlisten of this.#unlisteners.splice(0))
+        unlisten();
+      this.#stream?.channel.drop(this.#stream.id);
+      this.#stream = null;
+      this.#wake();
+    }
+    async#begin(avoided) {
+      const caller = this.#caller;
+      const deadline = caller.deadline({ ...avoided === null && this.#options, signal: this.#ended.signal });
+      const request = {
+        type: "subscribe",
+        deadlineMs: 0,
+        bucket: this.#bucket,
+        channel: encodeText(this.#name)
+      };
+      const call = {
+        kind: "read",
+        passesOldNodes: true,
+        byteCount: 0,
+        leader: () => avoided === null ? null : caller.nodes.channelTo(null, avoided)?.node ?? null,
+        request: () => ({ ...request, credits: this.#room }),
+        send: (channel, attempt, sink) => this.#send(channel, attempt, sink)
+      };
+      try {
+        expected(await caller.performWait(call, deadline), ["message"]);
+      } finally {
+        deadline.release();
+      }
+    }
+    #send(channel, request, attempt) {
+      const id = channel.send(request, {
+        traceparent: attempt.traceparent,
+        replied: (reply) => {
+          if (stream.isOpen)
+            return this.#take(stream, reply);
+          if (reply.type === "message")
+            this.#opened(stream);
+          attempt.replied(reply);
+        },
+        lost: (reason, wasSent) => stream.isOpen ? void this.#comeBack(channel) : attempt.lost(reason, wasSent)
+      });
+      const stream = { channel, id, isOpen: false, credits: this.#room };
+      this.#stream = stream;
+      return id;
+    }
+    #opened(stream) {
+      stream.isOpen = true;
+      if (this.#hasBegun)
+        this.#add(MISSED);
+      this.#hasBegun = true;
+      this.#grant();
+    }
+    #take(stream, reply) {
+      if (stream !== this.#stream)
+        return;
+      if (reply.type !== "message") {
+        const verdict = judge({ kind: "reply", reply }, true);
+        return verdict.kind === "failed" ? this.#fail(verdict.error) : void this.#comeBack(stream.channel);
+      }
+      if (reply.event !== "published")
+        return this.#add(MISSED);
+      stream.credits -= messageCredits(reply.payload);
+      this.#heldCredits += messageCredits(reply.payload);
+      this.#add(new Uint8Array(reply.payload));
+    }
+    async#comeBack(avoided) {
+      this.#stream = null;
+      while (!this.#isEnded) {
+        try {
+          return await this.#begin(avoided);
+        } catch (cause) {
+          if (cause instanceof DeadlineExceededError)
+            continue;
+          if (!(cause instanceof ProtocolError && isOutdated(cause)))
+            return this.#fail(cause);
+          const pause = this.#caller.deadline({ timeoutMs: OUTDATED_PAUSE_MS, signal: this.#ended.signal });
+          await pause.sleep(OUTDATED_PAUSE_MS);
+          pause.release();
+        }
+      }
+    }
+    get #room() {
+      return Math.max(0, WINDOW_CREDITS - this.#heldCredits);
+    }
+    #grant() {
+      const stream = this.#stream;
+      if (stream?.isOpen !== true)
+        return;
+      const free = WINDOW_CREDITS - this.#heldCredits - stream.credits;
+      if (free < WINDOW_CREDITS / 2)
+        return;
+      stream.credits += free;
+      stream.channel.grant(stream.id, free);
+    }
+    #add(item) {
+      if (item !== MISSED || this.#arrived.at(-1) !== MISSED)
+        this.#arrived.push(item);
+      this.#wake();
+    }
+    async* #read(origin) {
+      const { codec = json(), onMissed, onInvalid = warnOfInvalid(this.#name), signal } = this.#options;
+      try {
+        while (!this.#isEnded) {
+          if (this.#arrived.length === 0 && this.#failure !== null)
+            throw withFrames(this.#failure.cause, origin);
+          if (this.#arrived.length === 0)
+            await this.#arrival();
+          for (const item of this.#arrived.splice(0)) {
+            if (this.#isEnded)
+              break;
+            if (item === MISSED) {
+              await onMissed?.();
+              continue;
+            }
+            this.#heldCredits -= messageCredits(item);
+            this.#grant();
+            let value;
+            try {
+              value = codec.decode(item);
+            } catch (cause) {
+              await onInvalid(cause, item);
+              continue;
+            }
+            yield { channel: this.#name, value };
+          }
+        }
+      } finally {
+        this.close();
+      }
+      if (signal?.aborted === true)
+        throw new CancelledError("the subscription was aborted", "safe", signal.reason);
+    }
+    async#arrival() {
+      const timer = setInterval(() => {
+        return;
+      }, KEEP_ALIVE_MS2);
+      await new Promise((resolve) => {
+        this.#wake = resolve;
+      });
+      clearInterval(timer);
+    }
+  };
+});
+
+// src/client/messages/message-calls.ts
+class MessageCalls {
+  #caller;
+  #node = null;
+  constructor(caller) {
+    this.#caller = caller;
+  }
+  async publish(name, value, options = {}) {
+    checkOptions("publish", options);
+    const bucket = bucketOf(options);
+    const channel = encodeText(name);
+    const payload = valuesOf(options).encodeUnchecked(value);
+    const call = {
+      kind: "admin",
+      passesOldNodes: true,
+      byteCount: channel.length + payload.length,
+      leader: () => this.#node,
+      request: (deadlineMs) => ({ type: "publish", deadlineMs, bucket, channel, payload }),
+      send: (over, request, sink) => {
+        this.#node = over.node;
+        return over.send(request, sink);
+      }
+    };
+    await this.#caller.perform(call, options, ["integer"]);
+  }
+  subscribe(name, options = {}) {
+    checkOptions("subscribe", options);
+    for (const callback of ["onMissed", "onInvalid"]) {
+      if (options[callback] !== undefined && typeof options[callback] !== "function")
+        throw new InvalidArgumentError(`${callback} is a function`);
+    }
+    valuesOf(options);
+    this.#caller.deadline(options).release();
+    return new ChannelSubscription(this.#caller, checkedText(name), bucketOf(options), { ...options });
+  }
+}
+function bucketOf({ bucket = DEFAULT_BUCKET }) {
+  return checkedText(typeof bucket === "object" && bucket !== null ? bucket.name : bucket);
+}
+function valuesOf({ codec }) {
+  return new Values(codec === undefined ? {} : { codec });
+}
+var DEFAULT_BUCKET = "0";
+var init_message_calls = __esm(() => {
+  init_codec();
+  init_errors2();
+  init_known_options();
+  init_values();
+  init_channel_subscription();
+});
+
 // src/client/past/held-snapshot.ts
 var LEASE_MS = 60000, RENEW_MS = 1e4, RELEASE_MS = 1000, HeldSnapshot;
 var init_held_snapshot = __esm(() => {
@@ -8757,12 +9170,780 @@ var init_held_snapshot = __esm(() => {
   };
 });
 
+// src/client/queues/queue-calls.ts
+class QueueCalls {
+  caller;
+  name;
+  bucket;
+  values;
+  attempts;
+  backoffMs;
+  leaseMs;
+  timeLimitMs;
+  #nameBytes;
+  #checks;
+  constructor(caller, name, options) {
+    checkOptions("queue", options);
+    const { bucket = DEFAULT_BUCKET2, codec, schema } = options;
+    this.caller = caller;
+    this.name = checkedText(name);
+    this.#nameBytes = utf8(name);
+    const problem = queueNameProblem(this.#nameBytes);
+    if (problem !== null)
+      throw new InvalidArgumentError(problem);
+    this.bucket = checkedText(bucket);
+    this.values = new Values({ ...codec !== undefined && { codec }, ...schema !== undefined && { schema } });
+    this.attempts = wholeNumber("attempts", options.attempts, 1, ATTEMPTS_MAX2);
+    this.backoffMs = wholeNumber("backoffMs", options.backoffMs, 0, TIMER_MS_MAX2) ?? 1000;
+    this.leaseMs = wholeNumber("leaseMs", options.leaseMs, LEASE_MS_MIN, TIMER_MS_MAX2) ?? 30000;
+    this.timeLimitMs = wholeNumber("timeLimitMs", options.timeLimitMs, 1, TIMER_MS_MAX2) ?? Infinity;
+    this.#checks = CHECKS.get(caller) ?? new Map;
+    CHECKS.set(caller, this.#checks);
+  }
+  request(fields, deadlineMs) {
+    return { ...fields, deadlineMs, bucket: this.bucket, queue: this.#nameBytes };
+  }
+  call(kind, fields, byteCount = 0) {
+    return {
+      kind,
+      byteCount,
+      leader: () => this.caller.routes.leaderOf(this.bucket, EMPTY_BYTES),
+      request: (deadlineMs, once) => this.request(fields(once), deadlineMs)
+    };
+  }
+  perform(call, options, type) {
+    return this.inBucket(options, () => this.caller.perform(call, options, [type]));
+  }
+  async inBucket(options, send) {
+    for (let isFirst = true;; isFirst = false) {
+      try {
+        if (this.#checks.get(this.bucket) !== null)
+          await this.#awaitCheck(options);
+        return await send();
+      } catch (cause) {
+        if (!(cause instanceof NoBucketError))
+          throw this.#explained(cause);
+        if (this.#checks.get(this.bucket) === null)
+          this.#checks.delete(this.bucket);
+        if (!isFirst || cause.retry === "unknown")
+          throw cause;
+      }
+    }
+  }
+  async#awaitCheck(options) {
+    const deadline = (options.timeoutMs ?? options.signal) === undefined ? null : this.caller.deadline(options);
+    const check = this.#checks.get(this.bucket) ?? this.#beginCheck(deadline?.timeoutMs ?? 0);
+    if (deadline === null)
+      return await check;
+    const outcome = await deadline.race(check).finally(() => deadline.release());
+    if (outcome === null)
+      throw deadlineError(deadline, false, null);
+  }
+  #beginCheck(timeoutMs) {
+    const check = this.#checkOrCreate({ timeoutMs: Math.max(timeoutMs, this.caller.settings.timeoutMs) });
+    this.#checks.set(this.bucket, check);
+    check.then(() => this.#checks.set(this.bucket, null), () => this.#checks.delete(this.bucket));
+    return check;
+  }
+  async#checkOrCreate(options) {
+    const { caller, bucket } = this;
+    const check = () => caller.perform(plainCall("read", { type: "checkQueues", bucket }), options, ["done"]);
+    try {
+      await check();
+      return;
+    } catch (cause) {
+      if (!(cause instanceof NoBucketError))
+        throw cause;
+    }
+    const creation = plainCall("read", { type: "setBucket", bucket, creates: true, settings: [["queues", "on"]] });
+    await caller.perform(creation, options, ["done"]).catch((cause) => {
+      if (cause instanceof BucketExistsError)
+        return;
+      if (!(cause instanceof ForbiddenError))
+        throw cause;
+      const remedy = "an administrator must create it with the setting queues";
+      throw new ForbiddenError(`the bucket does not exist, so ${remedy}: ${cause.message}`, cause.retry, cause);
+    });
+    await check();
+  }
+  #explained(cause) {
+    if (!(cause instanceof EnvelopeError))
+      return cause;
+    if (isOutdated(cause) || cause.message.includes('has no bucket setting "queues"'))
+      return errorOf("PROTOCOL", "job queues need release 0.7.0 or later on every node", cause.retry, cause);
+    if (!(cause instanceof ForbiddenError))
+      return cause;
+    return new ForbiddenError(`${cause.message} (queue '${this.name}' in the bucket '${this.bucket}')`, cause.retry);
+  }
+}
+function wholeNumber(name, value, least, most) {
+  if (value === undefined)
+    return;
+  if (typeof value === "number" && Number.isInteger(value) && value >= least && value <= most)
+    return value;
+  throw new InvalidArgumentError(`${name} is a whole number from ${least} to ${most}, not ${String(value)}`);
+}
+function idBytes(id) {
+  if (typeof id !== "string")
+    throw new InvalidArgumentError(`the id of a job is a string, not ${typeof id}`);
+  const bytes = utf8(checkedText(id));
+  const problem = jobIdProblem(bytes);
+  if (problem !== null)
+    throw new InvalidArgumentError(problem);
+  return bytes;
+}
+var DEFAULT_BUCKET2 = "queues", TIMER_MS_MAX2, LEASE_MS_MIN = 10, ATTEMPTS_MAX2 = 1e6, CHECKS;
+var init_queue_calls = __esm(() => {
+  init_bytes();
+  init_errors();
+  init_queue_format();
+  init_codec();
+  init_errors2();
+  init_known_options();
+  init_retry_policy();
+  init_retrying_caller();
+  init_values();
+  TIMER_MS_MAX2 = 24 * 86400000;
+  CHECKS = new WeakMap;
+});
+
+// src/client/queues/producer.ts
+function newJobHead({ id, delayMs, at }) {
+  if (at !== undefined && delayMs !== undefined)
+    throw new InvalidArgumentError("a job has delayMs or at, not both");
+  const atMs = at === undefined ? null : milliseconds2("at", at instanceof Date ? at.getTime() : at);
+  lastOrder = Math.max(lastOrder + 1, 1000 * Math.min(Math.floor(Date.now()), ORDER_TIME_MS_MAX));
+  processMark ??= Array.from(crypto.getRandomValues(new Uint32Array(2)), (word) => word.toString(36)).join("");
+  const name = id === undefined ? `${lastOrder.toString(16).padStart(ORDER_DIGITS, "0")}-${processMark}` : id;
+  const isIdChosen = id !== undefined;
+  return {
+    name,
+    id: idBytes(name),
+    isIdChosen,
+    atMs,
+    delayMs: milliseconds2("delayMs", delayMs ?? 0),
+    order: lastOrder
+  };
+}
+function milliseconds2(name, value) {
+  if (typeof value === "number" && value >= 0 && value <= TIME_MS_MAX)
+    return Math.ceil(value);
+  const what = name === "at" ? "a date or a number of milliseconds since 1970" : "a number of milliseconds";
+  throw new InvalidArgumentError(`${name} is ${what} from 0 to ${TIME_MS_MAX}, not ${String(value)}`);
+}
+
+class Producer {
+  #calls;
+  #open = null;
+  constructor(calls) {
+    this.#calls = calls;
+  }
+  async add(job, options) {
+    const { caller } = this.#calls;
+    if (caller.isClosed)
+      throw caller.closedError();
+    const isAlone = (options.timeoutMs ?? options.signal ?? options.traceparent) !== undefined;
+    let batch = isAlone ? null : this.#open;
+    if (batch === null || batch.jobs.length === ADDS_MAX || batch.byteCount + job.value.length > SHARED_BYTES_MAX) {
+      const jobs = [];
+      batch = { jobs, byteCount: 0, flags: caller.openCalls.run(options, () => this.#sendSoon(jobs, options)) };
+      this.#open = isAlone ? null : batch;
+    }
+    batch.byteCount += job.value.length;
+    const place = batch.jobs.push(job) - 1;
+    return (await batch.flags)[place];
+  }
+  async#sendSoon(jobs, options) {
+    await undefined;
+    if (this.#open?.jobs === jobs)
+      this.#open = null;
+    try {
+      return await this.#send(jobs, options);
+    } catch (cause) {
+      const isOfSize = cause instanceof EnvelopeError && (cause.code === "TOO_LARGE" || cause.code === "QUOTA_EXCEEDED");
+      if (!isOfSize || cause.retry === "unknown" || jobs.length === 1)
+        throw cause;
+      const flags = jobs.map(async (job) => (await this.#send([job], options))[0]);
+      await Promise.allSettled(flags);
+      return flags;
+    }
+  }
+  async#send(jobs, options) {
+    const calls = this.#calls;
+    const { attempts = 0 } = calls;
+    const byteCount = jobs.reduce((sum, { value }) => sum + value.length, 0);
+    const call = calls.call("write", (once) => ({ type: "addJobs", once, transaction: null, attempts, jobs }), byteCount);
+    return (await calls.perform(call, options, "jobs")).flags;
+  }
+}
+var SHARED_BYTES_MAX, TIME_MS_MAX = 253402300800000, ORDER_DIGITS = 14, ORDER_TIME_MS_MAX, processMark, lastOrder = 0;
+var init_producer = __esm(() => {
+  init_errors();
+  init_queue_format();
+  init_errors2();
+  init_queue_calls();
+  SHARED_BYTES_MAX = 64 * 1024;
+  ORDER_TIME_MS_MAX = 2 ** 42;
+});
+
+// src/client/queues/lease.ts
+class Lease {
+  state = "held";
+  renewedAt;
+  startedAt = performance.now();
+  isRenewing = false;
+  finishers = NO_FINISHERS;
+  queue;
+  taken;
+  token;
+  #abortion = null;
+  #reason = null;
+  constructor(queue, taken, token, askedAt) {
+    this.queue = queue;
+    this.taken = taken;
+    this.token = token;
+    this.renewedAt = askedAt;
+  }
+  get signal() {
+    this.#abortion ??= new AbortController;
+    if (this.#reason !== null)
+      this.#abortion.abort(this.#reason);
+    return this.#abortion.signal;
+  }
+  abort(reason) {
+    this.state = "ended";
+    this.#reason ??= reason;
+    this.#abortion?.abort(reason);
+  }
+  lostError() {
+    return new LeaseLostError(`the worker no longer holds the job ${JSON.stringify(text(this.taken.id))}`);
+  }
+  report(outcome, error = null, delayMs = 0) {
+    const { id, attempt, attempts, place, value } = this.taken;
+    return {
+      outcome,
+      id,
+      token: this.token,
+      attempt,
+      attempts,
+      valueBytes: value?.length ?? 0,
+      place: outcome === "returned" ? place : EMPTY_BYTES,
+      delayMs,
+      error: error === null ? EMPTY_BYTES : shortened(`${error.name}: ${error.message}`)
+    };
+  }
+}
+
+class LeasedJob {
+  id;
+  attempt;
+  value;
+  #lease;
+  constructor(lease) {
+    this.id = text(lease.taken.id);
+    this.attempt = lease.taken.attempt;
+    this.#lease = lease;
+  }
+  get signal() {
+    return this.#lease.signal;
+  }
+  static leaseOf(job) {
+    return typeof job === "object" && job !== null && #lease in job ? job.#lease : null;
+  }
+}
+function shortened(message) {
+  const bytes = utf8(message.slice(0, JOB_ERROR_BYTES_MAX));
+  if (bytes.length <= JOB_ERROR_BYTES_MAX)
+    return bytes;
+  const cut = new Uint8Array(JOB_ERROR_BYTES_MAX);
+  return cut.subarray(0, ENCODER4.encodeInto(message, cut).written);
+}
+var ENCODER4, NO_FINISHERS;
+var init_lease = __esm(() => {
+  init_bytes();
+  init_queue_format();
+  init_errors2();
+  ENCODER4 = new TextEncoder;
+  NO_FINISHERS = [];
+});
+
+// src/client/queues/worker-link.ts
+class WorkerLink {
+  #calls;
+  #onFailure;
+  #token = null;
+  constructor(calls, onFailure) {
+    this.#calls = calls;
+    this.#onFailure = onFailure;
+  }
+  get mayHoldMore() {
+    return this.#token !== null;
+  }
+  async exchange(reports, count) {
+    const { leaseMs, attempts = DEFAULT_ATTEMPTS } = this.#calls;
+    let sentCount = count > 0 && this.#token !== null ? 1 : 0;
+    if (count > 0)
+      this.#token ??= newToken();
+    const token = count > 0 ? this.#token : EMPTY_BYTES;
+    let askedAt = 0;
+    const { jobs, flags } = await this.#perform({}, "jobs", () => {
+      askedAt = performance.now();
+      return { type: "workJobs", reports, count, token, isRepeated: sentCount++ > 0, leaseMs, attempts };
+    });
+    if (count > 0)
+      this.#token = null;
+    return { jobs, flags, token, askedAt, isRepeated: sentCount > 1 };
+  }
+  takeAgain(token) {
+    this.#token = token;
+  }
+  async awaitJobs(signal) {
+    const timeoutMs = WAIT_MS + this.#calls.caller.settings.timeoutMs;
+    const fields = { type: "awaitJobs", waitMs: WAIT_MS };
+    for (let isDue = false;!isDue; )
+      isDue = (await this.#perform({ timeoutMs, signal }, "flag", () => fields)).value;
+  }
+  #perform(options, type, fields) {
+    const calls = this.#calls;
+    let failure = null;
+    const send = (channel, request, sink) => channel.send(request, {
+      ...sink,
+      replied: (reply) => {
+        if (reply.type === "error")
+          failure = errorFrom(reply);
+        sink.replied(reply);
+      },
+      lost: (reason, wasSent) => {
+        sink.lost(reason, wasSent);
+        this.#onFailure(new UnavailableError(reason));
+      }
+    });
+    const call = calls.call("read", () => {
+      if (failure !== null)
+        this.#onFailure(failure);
+      failure = null;
+      return fields();
+    });
+    return calls.inBucket({}, async () => {
+      const deadline = calls.caller.deadline(options);
+      try {
+        return expected(await calls.caller.performWait({ ...call, send }, deadline), [type]);
+      } finally {
+        failure = null;
+        deadline.release();
+      }
+    });
+  }
+}
+function newToken() {
+  const token = crypto.getRandomValues(new Uint8Array(LEASE_TOKEN_BYTES));
+  for (let at = TIME_BYTES - 1, rest = Date.now();at >= 0; at--, rest = Math.floor(rest / 256))
+    token[at] = rest % 256;
+  return token;
+}
+var DEFAULT_ATTEMPTS = 5, WAIT_MS = 60000, TIME_BYTES = 6;
+var init_worker_link = __esm(() => {
+  init_bytes();
+  init_queue_format();
+  init_errors2();
+  init_retry_policy();
+  init_retrying_caller();
+});
+
+// src/client/queues/queue-worker.ts
+import { setImmediate as nextTurn } from "node:timers/promises";
+function asError(thrown) {
+  if (typeof thrown !== "object" || thrown === null)
+    return new Error(String(thrown), { cause: thrown });
+  try {
+    const { name, message } = thrown;
+    if (typeof message !== "string")
+      return new Error("an object without a message", { cause: thrown });
+    return thrown instanceof Error && typeof name === "string" ? thrown : new Error(message, { cause: thrown });
+  } catch (cause) {
+    return new Error("an object that cannot be read", { cause });
+  }
+}
+var CONCURRENCY_MAX = 1e4, BACKOFF_MS_MAX2 = 3600000, PAUSE_MS3, RENEWAL, QueueWorker;
+var init_queue_worker = __esm(() => {
+  init_queue_format();
+  init_errors2();
+  init_known_options();
+  init_call_deadline();
+  init_lease();
+  init_queue_calls();
+  init_worker_link();
+  PAUSE_MS3 = { first: 50, max: 2000 };
+  RENEWAL = { due: 1 / 3, early: 1 / 6 };
+  QueueWorker = class QueueWorker {
+    #calls;
+    #handler;
+    #concurrency;
+    #onError;
+    #link;
+    #closing = new AbortController;
+    #unlisten;
+    #running = new Map;
+    #outcomes = [];
+    #mayBeDue = true;
+    #isWaiting = false;
+    #wasLate = false;
+    #shift = null;
+    #resume = null;
+    #timer;
+    #timerAt = Infinity;
+    #failureCount = 0;
+    constructor(calls, handler, options) {
+      checkOptions("queue.work", options);
+      const { onError } = options;
+      if (typeof handler !== "function")
+        throw new InvalidArgumentError("the handler of a worker is a function");
+      if (onError !== undefined && typeof onError !== "function")
+        throw new InvalidArgumentError("onError is a function");
+      if (calls.caller.isClosing)
+        throw calls.caller.closedError();
+      this.#calls = calls;
+      this.#handler = handler;
+      this.#concurrency = wholeNumber("concurrency", options.concurrency, 1, CONCURRENCY_MAX) ?? 1;
+      this.#onError = onError;
+      this.#link = new WorkerLink(calls, (error) => this.#tell(error));
+      this.#unlisten = onAbort(calls.caller.closing, () => void this.close());
+      this.#pump();
+    }
+    async close() {
+      this.#unlisten();
+      this.#closing.abort();
+      this.#resume?.();
+      await this.#shift;
+    }
+    [Symbol.asyncDispose]() {
+      return this.close();
+    }
+    [Symbol.dispose]() {
+      this.close();
+    }
+    get #isClosing() {
+      return this.#closing.signal.aborted;
+    }
+    #pump() {
+      if (this.#shift !== null)
+        this.#resume?.();
+      else if (!this.#isClosing)
+        this.#shift = this.#calls.caller.openCalls.run({}, () => this.#work(), "call");
+    }
+    async#work() {
+      this.#calls.caller.openCalls.onAbandoned(() => this.#abandon());
+      for (;; ) {
+        await nextTurn();
+        const freeCount = Math.min(JOBS_MAX, this.#concurrency - this.#running.size);
+        const isReturning = this.#outcomes.some(([{ outcome }]) => outcome === "returned");
+        const count = isReturning || this.#isClosing && !this.#link.mayHoldMore ? 0 : freeCount;
+        if (this.#outcomes.length > 0 || count > 0 && this.#mayBeDue)
+          await this.#exchange(count);
+        else {
+          if (count > 0 && !this.#isWaiting)
+            this.#wait();
+          if (this.#running.size === 0)
+            break;
+          await new Promise((resolve) => {
+            this.#resume = resolve;
+          });
+        }
+      }
+      clearTimeout(this.#timer);
+      this.#timerAt = Infinity;
+      this.#shift = null;
+    }
+    async#exchange(count) {
+      const outcomes = this.#outcomes.slice(0, JOBS_MAX);
+      let exchanged;
+      this.#mayBeDue &&= count === 0;
+      try {
+        exchanged = await this.#link.exchange(outcomes.map(([report]) => report), count);
+      } catch (cause) {
+        if (this.#isClosing)
+          this.#outcomes.length = 0;
+        this.#mayBeDue = !this.#isClosing;
+        return this.#pauseAfter(cause);
+      }
+      const { jobs, flags, token, askedAt, isRepeated } = exchanged;
+      const isInDoubt = isRepeated || this.#failureCount > 0;
+      this.#failureCount = 0;
+      this.#outcomes.splice(0, outcomes.length);
+      for (const [at, [, lease, job]] of outcomes.entries())
+        if (!flags[at] && !isInDoubt && job !== null)
+          this.#tell(lease.lostError(), job);
+      this.#mayBeDue ||= jobs.length > 0;
+      this.#wasLate = !this.#wasLate && jobs.length > 0 && performance.now() - askedAt > this.#calls.leaseMs / 2;
+      if (this.#wasLate)
+        return this.#link.takeAgain(token);
+      const lastStartAt = performance.now() + RENEWAL.early * this.#calls.leaseMs;
+      for (const [at, taken] of jobs.entries()) {
+        const lease = new Lease(this.#calls, taken, token, askedAt);
+        if (this.#isClosing || at > 0 && lease.startedAt > lastStartAt)
+          this.#outcomes.push([lease.report("returned"), lease, null]);
+        else
+          this.#run(lease);
+      }
+    }
+    async#wait() {
+      this.#isWaiting = true;
+      await this.#link.awaitJobs(this.#closing.signal).catch((cause) => this.#isClosing ? undefined : this.#pauseAfter(cause));
+      this.#isWaiting = false;
+      if (this.#isClosing)
+        return;
+      this.#mayBeDue = true;
+      this.#pump();
+    }
+    async#pauseAfter(cause) {
+      this.#tell(cause);
+      const timeoutMs = Math.min(PAUSE_MS3.max, PAUSE_MS3.first * 2 ** this.#failureCount++);
+      const pause = this.#calls.caller.deadline({ timeoutMs, signal: this.#closing.signal });
+      await pause.sleep(timeoutMs);
+      pause.release();
+    }
+    async#run(lease) {
+      const job = new LeasedJob(lease);
+      const { id, value } = lease.taken;
+      let isDecoded = false;
+      this.#running.set(lease, job);
+      this.#arm(this.#nextEventOf(lease));
+      try {
+        if (value === null)
+          throw new InvalidArgumentError("the value of the job has been deleted");
+        const decoded = this.#calls.values.decode(value, id);
+        job.value = decoded instanceof Promise ? await decoded : decoded;
+        isDecoded = true;
+        if (performance.now() >= lease.renewedAt + this.#calls.leaseMs)
+          this.#lose(lease, job);
+        if (lease.state === "held")
+          await this.#handler(job);
+        this.#end(lease, job, lease.report("done"));
+      } catch (cause) {
+        if (this.#running.has(lease))
+          this.#fail(lease, job, asError(cause), !isDecoded);
+      }
+    }
+    #fail(lease, job, error, isPermanent) {
+      const { attempt, attempts } = lease.taken;
+      const { backoffMs } = this.#calls;
+      const isLast = isPermanent || error instanceof PermanentJobError || attempt >= attempts;
+      const delayMs = Math.min(backoffMs * 2 ** Math.min(attempt - 1, 32), Math.max(backoffMs, BACKOFF_MS_MAX2));
+      const wasLost = lease.state === "ended";
+      this.#end(lease, job, lease.report(isLast ? "failed" : "repeated", error, delayMs));
+      if (!wasLost)
+        this.#tell(error, job);
+    }
+    #end(lease, job, report) {
+      if (!this.#running.delete(lease))
+        return;
+      if (lease.state === "held")
+        this.#outcomes.push([report, lease, lease.finishers.length > 0 ? null : job]);
+      lease.state = "ended";
+      this.#resume?.();
+    }
+    #lose(lease, job) {
+      if (lease.state !== "held")
+        return;
+      const error = lease.lostError();
+      lease.abort(error);
+      this.#tell(error, job);
+    }
+    #abandon() {
+      for (const lease of this.#running.keys())
+        lease.abort(this.#calls.caller.closedError());
+      this.#running.clear();
+      this.#resume?.();
+    }
+    #nextEventOf({ state, startedAt, renewedAt, isRenewing }) {
+      const { leaseMs, timeLimitMs } = this.#calls;
+      const ofLease = state === "held" ? renewedAt + (isRenewing ? 1 : RENEWAL.due) * leaseMs : Infinity;
+      return Math.min(ofLease, startedAt + timeLimitMs);
+    }
+    #arm(at) {
+      if (at >= this.#timerAt)
+        return;
+      clearTimeout(this.#timer);
+      this.#timerAt = at;
+      this.#timer = setTimeout(() => this.#tick(), Math.max(0, at - performance.now()));
+    }
+    #tick() {
+      const { leaseMs, timeLimitMs } = this.#calls;
+      const now = performance.now();
+      const renewed = [];
+      this.#timerAt = Infinity;
+      for (const [lease, job] of this.#running) {
+        if (now >= lease.startedAt + timeLimitMs) {
+          const error = new DeadlineExceededError(`the job has run for longer than timeLimitMs, ${timeLimitMs} ms`);
+          this.#fail(lease, job, error, false);
+          lease.abort(error);
+        } else if (now >= lease.renewedAt + leaseMs)
+          this.#lose(lease, job);
+        else if (lease.state === "held" && !lease.isRenewing && now >= lease.renewedAt + RENEWAL.early * leaseMs)
+          renewed.push(lease);
+      }
+      for (let start = 0;start < renewed.length; start += JOBS_MAX)
+        this.#renew(renewed.slice(start, start + JOBS_MAX));
+      for (const lease of this.#running.keys())
+        this.#arm(this.#nextEventOf(lease));
+    }
+    async#renew(leases) {
+      for (const lease of leases)
+        lease.isRenewing = true;
+      try {
+        const { flags, askedAt } = await this.#link.exchange(leases.map((lease) => lease.report("running")), 0);
+        for (const [at, lease] of leases.entries()) {
+          const job = this.#running.get(lease);
+          if (flags[at])
+            lease.renewedAt = askedAt;
+          else if (job !== undefined && lease.finishers.length === 0)
+            this.#lose(lease, job);
+        }
+      } catch (cause) {
+        this.#tell(cause);
+      }
+      const earliest = performance.now() + Math.min(PAUSE_MS3.max, RENEWAL.early * this.#calls.leaseMs);
+      for (const lease of leases) {
+        lease.isRenewing = false;
+        if (this.#running.has(lease))
+          this.#arm(Math.max(earliest, this.#nextEventOf(lease)));
+      }
+    }
+    #tell(cause, job) {
+      const warn = (thrown) => {
+        const message = `EnvelopeDB: a worker of the queue '${this.#calls.name}' continues after ${asError(thrown)}`;
+        warnOnce(message, message);
+      };
+      const onError = this.#onError ?? (job === undefined ? warn : undefined);
+      if (onError !== undefined)
+        (async () => onError(asError(cause), job))().catch(warn);
+    }
+  };
+});
+
+// src/client/queues/typed-queue.ts
+var TypedQueue;
+var init_typed_queue = __esm(() => {
+  init_bytes();
+  init_queue_format();
+  init_errors2();
+  init_known_options();
+  init_caller_frames();
+  init_producer();
+  init_queue_calls();
+  init_queue_worker();
+  TypedQueue = class TypedQueue {
+    static {
+      addCallerFrames(TypedQueue.prototype);
+      addCallerFramesTo(TypedQueue.prototype, "list");
+    }
+    name;
+    #calls;
+    #producer;
+    constructor(calls) {
+      this.name = calls.name;
+      this.#calls = calls;
+      this.#producer = new Producer(calls);
+    }
+    static callsOf(queue) {
+      return queue instanceof TypedQueue ? queue.#calls : null;
+    }
+    async add(value, options = {}) {
+      checkOptions("queue.add", options);
+      const { caller, values } = this.#calls;
+      const head = newJobHead(options);
+      const encoded = values.encode(value);
+      const isAdded = await (encoded instanceof Promise ? caller.openCalls.run(options, async () => this.#producer.add({ ...head, value: await encoded }, options)) : this.#producer.add({ ...head, value: encoded }, options));
+      return isAdded ? head.name : null;
+    }
+    work(handler, options = {}) {
+      return new QueueWorker(this.#calls, handler, options);
+    }
+    async get(id, options = {}) {
+      checkOptions("a call on a queue", options);
+      const [job] = (await this.#read({ type: "findJob", id: idBytes(id) }, options)).jobs;
+      return job && this.#infoOf(job);
+    }
+    async* list(state, options = {}) {
+      checkOptions("queue.list", options);
+      if (!JOB_STATES.includes(state))
+        throw new InvalidArgumentError(`the state of a job is ${JOB_STATES.join(", ")}`);
+      let leftCount = wholeNumber("limit", options.limit, 0, Number.MAX_SAFE_INTEGER) ?? Infinity;
+      for (let cursor = null;leftCount > 0; ) {
+        const count = Math.min(leftCount, JOBS_MAX);
+        const page = await this.#read({ type: "listJobs", state, cursor, count }, options);
+        for (const job of page.jobs)
+          yield await this.#infoOf(job);
+        leftCount = page.cursor === null ? 0 : leftCount - page.jobs.length;
+        cursor = page.cursor;
+      }
+    }
+    async counts(options = {}) {
+      checkOptions("a call on a queue", options);
+      const calls = this.#calls;
+      const call = calls.call("read", () => ({ type: "countJobs" }));
+      const { waiting, delayed, running, failed } = await this.#whole(options, () => calls.perform(call, options, "jobCounts"));
+      return { waiting, delayed, running, failed };
+    }
+    async retry(id, options = {}) {
+      return this.#change(idBytes(id), "retry", options);
+    }
+    async remove(id, options = {}) {
+      return this.#change(idBytes(id), "remove", options);
+    }
+    async clear(options = {}) {
+      checkOptions("a call on a queue", options);
+      await this.#whole(options, async () => {
+        let cursor = null;
+        do
+          cursor = (await this.#read({ type: "clearJobs", cursor }, options)).cursor;
+        while (cursor !== null);
+      });
+    }
+    #change(id, change, options) {
+      checkOptions("a call on a queue", options);
+      const call = this.#calls.call("write", (once) => ({ type: "changeJob", once, id, change }));
+      return this.#whole(options, async () => {
+        for (;; ) {
+          try {
+            return (await this.#calls.perform(call, options, "flag")).value;
+          } catch (cause) {
+            if (!(cause instanceof ConflictError))
+              throw cause;
+          }
+        }
+      });
+    }
+    #read(fields, options) {
+      const call = this.#calls.call("read", () => fields);
+      return this.#whole(options, () => this.#calls.perform(call, options, "jobs"));
+    }
+    #whole(options, steps) {
+      return this.#calls.caller.openCalls.run(options, steps);
+    }
+    async#infoOf({ id, state, attempt, timeMs, error, value }) {
+      const decode = async () => value === null ? undefined : this.#calls.values.decode(value, id);
+      return {
+        id: text(id),
+        state,
+        value: await decode().catch(() => {
+          return;
+        }),
+        attempt,
+        time: new Date(timeMs),
+        error: error.length === 0 ? undefined : text(error)
+      };
+    }
+  };
+});
+
 // src/client/transaction/attempt.ts
 class TransactionAttempt {
   channel;
   head;
   failure = null;
   hasWritten = false;
+  onEnd = [];
   #traceparent;
   #openCalls;
   #last = Promise.resolve();
@@ -8780,7 +9961,7 @@ class TransactionAttempt {
     let step = this.#open;
     if (step?.bucket !== bucket || step.operations.length === STEP_OPERATIONS_MAX || step.byteCount + byteCount > STEP_BYTES_MAX) {
       const operations = [];
-      step = { bucket, operations, byteCount: 0, replies: this.#inOrder(() => this.#step(bucket, operations)) };
+      step = { bucket, operations, byteCount: 0, replies: this.inOrder(() => this.#step(bucket, operations)) };
       this.#open = step;
     }
     step.byteCount += byteCount;
@@ -8788,7 +9969,7 @@ class TransactionAttempt {
     return (await step.replies)[place];
   }
   async ask(request, type) {
-    return this.#inOrder(() => this.#reply(request, type));
+    return this.inOrder(() => this.reply(request, type));
   }
   async close() {
     this.#isClosed = true;
@@ -8815,7 +9996,7 @@ class TransactionAttempt {
         return outcome;
     }
   }
-  #inOrder(run) {
+  inOrder(run) {
     if (this.#isClosed)
       throw this.failure ?? new InvalidArgumentError("the transaction has ended; await its calls inside its function");
     this.#open = null;
@@ -8831,14 +10012,14 @@ class TransactionAttempt {
     const replies = [];
     while (replies.length < all.length) {
       const operations = all.slice(replies.length);
-      const { results } = await this.#reply({ type: "step", ...this.head, bucket, operations }, "results");
+      const { results } = await this.reply({ type: "step", ...this.head, bucket, operations }, "results");
       if (results.length === 0)
         throw new ProtocolError("the node answers a step without results");
       replies.push(...results);
     }
     return replies;
   }
-  async#reply(request, type) {
+  async reply(request, type) {
     if (this.failure !== null)
       throw this.failure;
     const outcome = await this.#openCalls.requesting(this.send(request));
@@ -8863,6 +10044,68 @@ var init_attempt = __esm(() => {
   STEP_BYTES_MAX = 64 * 1024;
 });
 
+// src/client/transaction/attempt-queue.ts
+class AttemptQueue {
+  #calls;
+  #attempt;
+  constructor(calls, attempt) {
+    this.#calls = calls;
+    this.#attempt = attempt;
+  }
+  async add(value, options = {}) {
+    checkOptions("queue.add in a transaction", options);
+    const { values, attempts = 0 } = this.#calls;
+    const { transaction } = this.#attempt.head;
+    const head = newJobHead(options);
+    const encoded = values.encode(value);
+    const jobs = [{ ...head, value: encoded instanceof Promise ? await encoded : encoded }];
+    const fields = { type: "addJobs", once: null, transaction, attempts, jobs };
+    const { flags } = await this.#ask(fields, "jobs", () => {
+      return;
+    });
+    return flags[0] ? head.name : null;
+  }
+  async finish(job) {
+    const attempt = this.#attempt;
+    const lease = LeasedJob.leaseOf(job);
+    if (lease?.queue.name !== this.#calls.name || lease.queue.bucket !== this.#calls.bucket)
+      throw new InvalidArgumentError(`finish takes the job that a handler of the queue '${this.#calls.name}' has got`);
+    if (lease.finishers.includes(attempt))
+      return attempt.inOrder(async () => {
+        return;
+      });
+    const { transaction } = attempt.head;
+    const fields = { type: "finishJob", transaction, id: lease.taken.id, token: lease.token };
+    const asked = this.#ask(fields, "flag", ({ value }) => {
+      if (!value || lease.state !== "held")
+        throw lease.lostError();
+    });
+    lease.finishers = [...lease.finishers, attempt];
+    attempt.onEnd.push((isCommitted) => {
+      lease.finishers = lease.finishers.filter((other) => other !== attempt);
+      if (isCommitted && lease.state === "held")
+        lease.state = "finished";
+    });
+    await asked;
+  }
+  #ask(fields, type, check) {
+    const calls = this.#calls;
+    const attempt = this.#attempt;
+    attempt.hasWritten = true;
+    return attempt.inOrder(async () => {
+      const reply = await calls.inBucket({}, () => attempt.reply(calls.request(fields, 0), type));
+      check(reply);
+      return reply;
+    });
+  }
+}
+var init_attempt_queue = __esm(() => {
+  init_errors2();
+  init_known_options();
+  init_lease();
+  init_producer();
+});
+
 // src/client/transaction/attempt-view.ts
 class AttemptView {
   attempt;
@@ -8879,6 +10122,10 @@ class AttemptView {
     const name = nameOf(bucket);
     this.#buckets.add(name);
     return new AttemptBucket(new AttemptCalls(this.#caller, name, this.#run), values);
+  }
+  queue(queue, options = {}) {
+    const calls = TypedQueue.callsOf(queue) ?? new QueueCalls(this.#caller, queue, options);
+    return new AttemptQueue(calls, this.#run);
   }
   async lock(keys, options = {}) {
     checkOptions("lock", options);
@@ -8907,10 +10154,13 @@ var init_attempt_view = __esm(() => {
   init_key_calls();
   init_keys();
   init_known_options();
+  init_queue_calls();
+  init_typed_queue();
   init_retry_policy();
   init_ranges();
   init_scan();
   init_values();
+  init_attempt_queue();
   AttemptBucket = class AttemptBucket extends TypedBucket {
     async count(options = {}) {
       checkOptions("count", options);
@@ -9073,7 +10323,7 @@ class Transactions {
         throw failure;
       if (deadline.over !== null)
         break;
-      if (!isContended && !OUTAGE.has(failure.code))
+      if (!isContended && (!OUTAGE.has(failure.code) || failure.retry === "never"))
         throw failure;
       if (failure.code !== "ABORTED" || last === null)
         last = failure;
@@ -9089,6 +10339,8 @@ class Transactions {
     else if (attempt.failure === null && "value" in ending && attempt.hasWritten) {
       attempt.failure = await this.#caller.openCalls.requesting(commit(this.#caller, attempt, deadline));
     }
+    for (const tell of attempt.onEnd)
+      tell(attempt.failure === null && "value" in ending);
     return attempt.failure === null ? ending : { failure: attempt.failure };
   }
 }
@@ -9180,7 +10432,10 @@ var init_channel_database = __esm(() => {
   init_key_calls();
   init_levels();
   init_known_options();
+  init_message_calls();
   init_held_snapshot();
+  init_queue_calls();
+  init_typed_queue();
   init_transactions();
   init_values();
   init_result_json();
@@ -9194,10 +10449,12 @@ var init_channel_database = __esm(() => {
     heads;
     #caller;
     #transactions;
+    #messages;
     #snapshots = new Set;
     constructor(caller) {
       this.#caller = caller;
       this.#transactions = new Transactions(caller);
+      this.#messages = new MessageCalls(caller);
       this.growth = new GrowthCalls(caller);
       this.buckets = new ChannelBuckets(caller, this.growth);
       this.heads = caller.settings.trust.heads;
@@ -9205,6 +10462,9 @@ var init_channel_database = __esm(() => {
     bucket(name, options = {}) {
       const values = new Values(options);
       return new TypedBucket(new KeyCalls(this.#caller, name, options), values);
+    }
+    queue(name, options = {}) {
+      return new TypedQueue(new QueueCalls(this.#caller, name, options));
     }
     snapshot(options = {}) {
       return this.#caller.openCalls.run(options, () => HeldSnapshot.take(this.#caller, options, this.#snapshots));
@@ -9235,6 +10495,12 @@ var init_channel_database = __esm(() => {
     }
     transaction(work, options = {}) {
       return this.#caller.openCalls.run(options, () => this.#transactions.run(work, options));
+    }
+    async publish(channel, value, options = {}) {
+      await this.#messages.publish(channel, value, options);
+    }
+    subscribe(channel, options = {}) {
+      return this.#messages.subscribe(channel, options);
     }
     async close() {
       this.#caller.closedBy ??= "close";
@@ -9524,6 +10790,7 @@ export {
   HistoryGoneError,
   InvalidArgumentError,
   IoError,
+  LeaseLostError,
   MemberExistsError,
   MissingFileError,
   NewerFormatError,
@@ -9537,6 +10804,7 @@ export {
   NotJsonError,
   OverflowError,
   OverloadedError,
+  PermanentJobError,
   ProofError,
   ProtocolError,
   QuotaExceededError,

@@ -729,7 +729,7 @@ function hasChosenGroup({ mode, gid }) {
 // package.json
 var package_default = {
   name: "envelopedb",
-  version: "0.6.0",
+  version: "0.7.0",
   description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
   license: "MIT",
   type: "module",
@@ -3814,7 +3814,8 @@ var NamedKeyCommand = {
   combineCollections: 82,
   patch: 83,
   restoreCollection: 84,
-  evict: 100
+  evict: 100,
+  moveJob: 110
 };
 var ROW_NUMBERS = { first: 64, last: 124 };
 var CommandType = {

@@ -1788,7 +1788,7 @@ function hasChosenGroup({ mode, gid }) {
 // package.json
 var package_default = {
   name: "envelopedb",
-  version: "0.6.0",
+  version: "0.7.0",
   description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
   license: "MIT",
   type: "module",
@@ -4920,7 +4920,8 @@ var READS = [
     visitsMax: u32
   }),
   kind("written", 81, {}),
-  kind("cache", 90, { onlyExpiring: flag, onlyNearest: flag, from: ownedBlob, keysMax: u32, isLast: flag })
+  kind("cache", 90, { onlyExpiring: flag, onlyNearest: flag, from: ownedBlob, keysMax: u32, isLast: flag }),
+  kind("queues", 91, { queue: nullable(ownedBlob) })
 ];
 var BY_TYPE = {};
 var BY_CODE = [];
@@ -5764,7 +5765,8 @@ var NamedKeyCommand = {
   combineCollections: 82,
   patch: 83,
   restoreCollection: 84,
-  evict: 100
+  evict: 100,
+  moveJob: 110
 };
 var ROW_NUMBERS = { first: 64, last: 124 };
 var CommandType = {
@@ -5800,6 +5802,8 @@ var MODIFIER_GT = 32;
 var MODIFIER_LT = 64;
 var MODIFIER_BULK = 128;
 var MODIFIER_FIELD_EXPIRY = 64;
+var MODIFIER_STREAM_COUNTS = 32;
+var MODIFIER_STRING = 32;
 var MODIFIER_SEEN = 1;
 var SAFE_MAX = Number.MAX_SAFE_INTEGER;
 var BUCKET_OFFSET = 16;
@@ -19205,6 +19209,7 @@ function doubleText(value) {
 var KEY_META = 243;
 var ARRAY_VALUE = "an array of Redis 8";
 var MODULE = 7;
+var ModuleCode = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4, string: 5 };
 var ARRAY = 28;
 var CLASS_BYTES = 4;
 var MODULE_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -19229,9 +19234,13 @@ function skipForeignValue(input, type) {
   return ARRAY_VALUE;
 }
 function skipModule(input) {
-  const id = input.longLength();
+  const { name } = moduleOf(input.longLength());
   skipModuleData(input);
-  return Array.from({ length: 9 }, (_, i) => MODULE_LETTERS[Number(id >> BigInt(58 - 6 * i) & 63n)]).join("");
+  return name;
+}
+function moduleOf(id) {
+  const letters = Array.from({ length: 9 }, (_, i) => MODULE_LETTERS[Number(id >> BigInt(58 - 6 * i) & 63n)]);
+  return { name: letters.join(""), version: Number(id & 1023n) };
 }
 function skipKeyMeta(input) {
   for (let left = input.length();left > 0; left--) {
@@ -19240,12 +19249,12 @@ function skipKeyMeta(input) {
   }
 }
 function skipModuleData(input) {
-  for (let code = input.length();code !== 0; code = input.length()) {
-    if (code <= 2)
+  for (let code = input.length();code !== ModuleCode.end; code = input.length()) {
+    if (code <= ModuleCode.unsigned)
       input.longLength();
-    else if (code <= 4)
-      input.bytes(code === 3 ? 4 : 8);
-    else if (code === 5)
+    else if (code <= ModuleCode.double)
+      input.bytes(code === ModuleCode.float ? 4 : 8);
+    else if (code === ModuleCode.string)
       input.skipString();
     else
       throw input.damaged("a module's value has an unknown code");
@@ -20633,8 +20642,10 @@ var NODE_ENTRIES2 = 100;
 class Stream {
   entries;
   #collection;
+  #isExact;
   #meta = null;
-  constructor(collection) {
+  constructor(collection, isExact) {
+    this.#isExact = isExact;
     this.entries = collection.first;
     this.#collection = collection;
   }
@@ -20692,25 +20703,37 @@ class Stream {
     group.moveTo(position);
     return group;
   }
-  entriesReadAfter(entriesRead, id) {
-    return entriesRead === UNKNOWN_READ || this.#hasGapFrom(id) ? this.#ordinalOf(id) : entriesRead + 1n;
+  positionAfter({ lastId, entriesRead }, ids) {
+    const firstId = this.countUpTo(lastId) === 0 ? ids[0] : null;
+    for (const id of ids) {
+      const isNext = this.#isExact ? id !== firstId && !this.#hasGapFrom(lastId) && id !== this.meta.lastId : !this.#hasGapFrom(id);
+      entriesRead = isNext && entriesRead !== UNKNOWN_READ ? entriesRead + 1n : this.#ordinalOf(id);
+      lastId = id;
+    }
+    return { lastId, entriesRead };
   }
   lagOf({ lastId, entriesRead }) {
     const { entriesAdded } = this.meta;
+    if (this.#isExact && lastId >= this.meta.lastId && entriesRead !== UNKNOWN_READ)
+      return 0n;
     const isCounted = entriesAdded > 0n && entriesRead !== UNKNOWN_READ && !this.#hasGapFrom(lastId);
     const read = isCounted ? entriesRead : this.#ordinalOf(lastId);
     return read === UNKNOWN_READ ? null : BigInt.asIntN(64, entriesAdded - read);
   }
   #hasGapFrom(id) {
     const { deletedIdMax } = this.meta;
-    return deletedIdMax !== ID_MIN && id <= deletedIdMax && this.length > 0 && this.firstId <= deletedIdMax;
+    if (deletedIdMax === ID_MIN || id > deletedIdMax || this.length === 0)
+      return false;
+    return this.#isExact || this.firstId <= deletedIdMax;
   }
   #ordinalOf(id) {
-    const { lastId, entriesAdded } = this.meta;
+    const { lastId, entriesAdded, deletedIdMax } = this.meta;
     if (entriesAdded === 0n || id === lastId || id < lastId && this.length === 0)
       return entriesAdded;
     const { firstId } = this;
-    if (id > firstId || this.#hasGapFrom(ID_MIN))
+    if (id > firstId || this.#hasGapFrom(firstId))
+      return UNKNOWN_READ;
+    if (this.#isExact && id !== ID_MIN && id < deletedIdMax)
       return UNKNOWN_READ;
     return entriesAdded - BigInt(this.length) + (id === firstId ? 1n : 0n);
   }
@@ -20835,10 +20858,10 @@ function named(tree, section, countMax = Number.POSITIVE_INFINITY) {
 }
 function findStream(keys, key) {
   const collection = keys.find(key, VersionKind.stream);
-  return collection === null ? null : new Stream(collection);
+  return collection === null ? null : new Stream(collection, keys.allowsStreamCounts);
 }
 function openStream(keys, key) {
-  return new Stream(keys.open(key, VersionKind.stream));
+  return new Stream(keys.open(key, VersionKind.stream), keys.allowsStreamCounts);
 }
 function entryReply({ key, value }) {
   return [idText(idInKey(key)), value === null ? NULL_ARRAY : decodeFields(value)];
@@ -21068,7 +21091,7 @@ function wholeValue(keys, key) {
   const members = collection.first.entries();
   if (type !== "stream")
     return { type, words: members.flatMap(({ key, value }) => type === "hash" ? [key, value] : key) };
-  const stream = new Stream(collection);
+  const stream = new Stream(collection, true);
   const entries = members.map(({ key, value }) => ({ id: idInKey(key), words: decodeFields(value) }));
   const groups = stream.groups().map((group) => {
     return { name: group.name, position: group.position, consumers: group.consumers(), pending: [...group.pending()] };
@@ -23071,6 +23094,9 @@ class Keyspace {
   }
   get allowsFieldExpiry() {
     return this.#versions.allowsFieldExpiry;
+  }
+  get allowsStreamCounts() {
+    return this.#versions.allowsStreamCounts;
   }
   get hasSpareRoom() {
     const half = this.valueBytesMax / 2;
@@ -25174,6 +25200,8 @@ function setId(keys, args) {
   const stream = findStream(keys, args[1]);
   if (stream === null)
     throw refusal("no such key", "NO_KEY");
+  if (keys.allowsStreamCounts && lastId < stream.meta.deletedIdMax)
+    throw refusal("The ID specified in XSETID is smaller than current max_deleted_entry_id");
   if (stream.countUpTo(lastId) < stream.length)
     throw refusal("The ID specified in XSETID is smaller than the target stream top item");
   if (entriesAdded !== null && entriesAdded < stream.length)
@@ -25739,14 +25767,11 @@ function readNew(keys, stream, group, read, after) {
   for (const { key, value } of entries)
     keys.spend(key.length + value.length);
   if (group !== null && entries.length > 0) {
-    let { lastId, entriesRead } = group.position;
-    for (const { key } of entries) {
-      lastId = idInKey(key);
-      entriesRead = stream.entriesReadAfter(entriesRead, lastId);
-      if (read.needsAck)
-        group.deliver(lastId, { consumer: read.consumer, timeMs: keys.nowMs, count: 1n });
-    }
-    group.moveTo({ lastId, entriesRead });
+    const ids = entries.map(({ key }) => idInKey(key));
+    if (read.needsAck)
+      for (const id of ids)
+        group.deliver(id, { consumer: read.consumer, timeMs: keys.nowMs, count: 1n });
+    group.moveTo(stream.positionAfter(group.position, ids));
   }
   return entries.map(entryReply);
 }
@@ -25766,7 +25791,8 @@ var KIND_NAMES = {
   single: "a bucket with the placement single",
   ledger: "a ledger",
   state: "a state bucket",
-  quorum: "a quorum bucket"
+  quorum: "a quorum bucket",
+  queues: "a bucket for queues"
 };
 var RAFT_BUCKET = "a bucket with the consistency raft";
 var orRaft = (other) => `${other}, or ${RAFT_BUCKET}`;
@@ -25782,8 +25808,8 @@ var CAPABILITIES = {
   watches: { refusedBy: ["quorum"], what: "a watch of changes", instead: orRaft("scans") },
   notifications: { refusedBy: ["quorum"], what: "a keyspace notification", instead: orRaft("PUBLISH after each write") },
   tracking: { refusedBy: ["quorum"], what: "CLIENT TRACKING", instead: orRaft("a connection without a cache") },
-  indexes: { refusedBy: ["quorum"], what: "an index, a query or a vector search" },
-  schemas: { refusedBy: ["quorum"], what: "a schema" },
+  indexes: { refusedBy: ["quorum", "queues"], what: "an index, a query or a vector search" },
+  schemas: { refusedBy: ["quorum", "queues"], what: "a schema" },
   orderedSettings: { refusedBy: ["quorum"], what: "the setting" },
   syncReads: { refusedBy: ["quorum"], what: "getSync or scanSync", instead: "get and scan" },
   collections: {
@@ -25792,10 +25818,11 @@ var CAPABILITIES = {
     because: "holds only strings",
     instead: orRaft("strings only")
   },
-  caching: { refusedBy: ["quorum", "ledger"], what: "eviction or a default expiry", because: "keeps its records" },
+  caching: { refusedBy: ["quorum", "ledger", "queues"], what: "eviction or a default expiry", because: "keeps its records" },
+  spreading: { refusedBy: ["queues"], what: "spreading over shards" },
   removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
   proofs: {
-    refusedBy: ["plain", "single", "quorum"],
+    refusedBy: ["plain", "single", "quorum", "queues"],
     what: "a root, a proof or a ledger (ROOT, PROVE, LEDGER)",
     because: "keeps no hashes for proofs: it was not created with INTEGRITY ledger or state",
     instead: "a bucket with the setting integrity"
@@ -25810,6 +25837,9 @@ function isLedger(settings) {
 function isState(settings) {
   return settings?.integrity === "state";
 }
+function isForQueues(settings) {
+  return settings.queues === "on";
+}
 function kindOf(settings) {
   if (isQuorum(settings))
     return "quorum";
@@ -25817,6 +25847,8 @@ function kindOf(settings) {
     return "ledger";
   if (isState(settings))
     return "state";
+  if (isForQueues(settings))
+    return "queues";
   return settings.placement === "single" ? "single" : "plain";
 }
 function kindName(settings) {
@@ -25832,8 +25864,9 @@ function kindRefusal(settings, capability, what) {
 function whyRefused(kind, capability, what) {
   const row = CAPABILITIES[capability];
   const subject = what ?? row.what;
+  const because = kind === "queues" ? "holds only the keys of jobs, in one shard and until they are done" : row.because;
   if (kind !== "quorum")
-    return `${subject} is refused, because ${KIND_NAMES[kind]} ${row.because}`;
+    return `${subject} is refused, because ${KIND_NAMES[kind]} ${because}`;
   return `${subject} needs one order of writes, which a quorum bucket does not have; use ${row.instead ?? RAFT_BUCKET}`;
 }
 
@@ -26505,50 +26538,157 @@ function writeJson(bytes, layout, into, bytesMax) {
 
 // src/keys/json/path-query.ts
 var PATH_LENGTH_MAX = 4096;
-var MATCHES_MAX = 1e5;
-var PASSES_MAX = 32;
-var SPARE_BYTES = 16 * 1024 * 1024;
-var MEMBER_BYTES = 8;
-var DOTTED = /(\.\.?)(?:([^.[\]]+)|(?=\[))/y;
-var BRACKETED = /\s*(?:(\*)|"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|(-?\d*(?::-?\d*){1,2})|(-?\d+))\s*([,\]])/y;
+var FILTER_DEPTH_MAX = 32;
+var INTEGER_LENGTH_MAX = 40;
+var SHORT_NUMBER_LENGTH = 15;
+var SEGMENT = /(\.\.?)([^.[\]]+)|(\.{0,2})(?=\[)/y;
+var SEGMENT_IN_FILTER = /\s*(?:(\.\.?)(\*|[-\w$#%^/:+`~\x80-\uffff]+(?:\(\))?)|(\.{0,2})(?=\[))/y;
+var SELECTOR = /[[,]\s*(?:([*?])|("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')|(-?\d*(?::-?\d*){1,2})|(-?\d+))/y;
+var LITERAL = /\s*(?:("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')|(true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?))/y;
+var COMPARISON = /\s*([=!]=|[<>]=?)/y;
+var SPACE = /\s*/y;
 function parseQuery(path) {
   if (path.length > PATH_LENGTH_MAX)
     throw invalidArgument(`a path has at most ${PATH_LENGTH_MAX} characters`);
   const isLegacy = !/^\$(?:$|[.[])/.test(path);
   const body = isLegacy ? /^[.[]/.test(path) ? path : `.${path}` : path.slice(1);
-  const segments = [];
-  for (let at = path === "." ? 1 : 0;at < body.length; ) {
-    DOTTED.lastIndex = at;
-    const [dotted = "", dots, name] = DOTTED.exec(body) ?? [];
-    at += dotted.length;
-    if (name?.endsWith("()"))
-      throw invalidArgument(`JSONPath functions such as ${name} are not supported`);
-    const selectors = name === undefined ? [] : [name === "*" ? { kind: "all" } : named2(name)];
-    for (let isOpen = name === undefined;isOpen; ) {
-      BRACKETED.lastIndex = selectors.length === 0 ? at + 1 : at;
-      const match = selectors.length > 0 || body[at] === "[" ? BRACKETED.exec(body) : null;
-      const selector = match === null ? null : selectorOf(match);
-      if (match === null || selector === null)
-        throw syntaxError(path, body.slice(at));
-      selectors.push(selector);
-      at = BRACKETED.lastIndex;
-      isOpen = match[6] === ",";
-    }
-    segments.push({ isDeep: dots === "..", selectors });
-  }
-  return { text: path, isLegacy, segments };
+  const parser = new PathParser(body, path.length - body.length);
+  const segments = path === "." ? [] : parser.whole();
+  return { text: path, isLegacy, hasFilter: parser.hasFilter, segments };
 }
-function syntaxError(path, rest) {
-  if (/^\[?\s*\?/.test(rest))
-    return invalidArgument("JSONPath filter expressions, [?(...)], are not supported");
-  if (/^\[?\s*\(/.test(rest))
-    return invalidArgument("JSONPath script expressions, [(...)], are not supported");
-  return invalidArgument(`invalid JSONPath at offset ${Math.max(0, path.length - rest.length)}`);
+
+class PathParser {
+  hasFilter = false;
+  #text;
+  #offset;
+  #at = 0;
+  #depth = 0;
+  constructor(text, offset) {
+    this.#text = text;
+    this.#offset = offset;
+  }
+  whole() {
+    const segments = this.#segments(SEGMENT);
+    if (this.#at < this.#text.length)
+      throw this.#syntaxError();
+    return segments;
+  }
+  #segments(start) {
+    const segments = [];
+    for (let match = this.#take(start);match !== null; match = this.#take(start)) {
+      const [, dotsOfName, name, dotsOfBracket] = match;
+      if (name?.endsWith("()"))
+        throw unsupportedFunction(name);
+      const selectors = name === undefined ? this.#bracketed() : [name === "*" ? { kind: "all" } : named2(name)];
+      segments.push({ isDeep: (dotsOfName ?? dotsOfBracket) === "..", selectors });
+    }
+    return segments;
+  }
+  #bracketed() {
+    const selectors = [];
+    do {
+      const at = this.#at;
+      const match = this.#take(SELECTOR);
+      const selector = match && (match[1] === "?" ? this.#filter() : selectorOf(match));
+      if (selector === null)
+        throw this.#syntaxError(at);
+      selectors.push(selector);
+      this.#take(SPACE);
+    } while (this.#text[this.#at] === ",");
+    this.#expect("]");
+    return selectors;
+  }
+  #filter() {
+    this.hasFilter = true;
+    return { kind: "filter", test: this.#nested(() => this.#either()) };
+  }
+  #either() {
+    return this.#joined("||", () => this.#joined("&&", () => this.#term()));
+  }
+  #joined(kind, parse) {
+    const of = [parse()];
+    while (this.#skip(kind))
+      of.push(parse());
+    return of.length === 1 ? of[0] : { kind, of };
+  }
+  #term() {
+    if (this.#skip("!"))
+      return { kind: "not", of: this.#nested(() => this.#term()) };
+    if (this.#skip("(")) {
+      const test = this.#nested(() => this.#either());
+      this.#expect(")");
+      return test;
+    }
+    const left = this.#operand();
+    const operator = this.#take(COMPARISON)?.[1];
+    if (operator === undefined) {
+      if ("literal" in left)
+        throw this.#syntaxError();
+      return { kind: "exists", path: left };
+    }
+    const right = this.#operand();
+    if ([left, right].every((one) => ("literal" in one) || isDefinite(one.segments)))
+      return { kind: "compare", left, operator, right };
+    throw invalidArgument("a JSONPath filter cannot compare a path that may have several matches");
+  }
+  #operand() {
+    const isRelative = this.#skip("@");
+    if (isRelative || this.#skip("$")) {
+      const start = this.#at - 1;
+      const segments = this.#segments(SEGMENT_IN_FILTER);
+      return { text: this.#text.slice(start, this.#at), isRelative, segments };
+    }
+    const at = this.#at;
+    const [, quoted, plain] = this.#take(LITERAL) ?? [];
+    const json = quoted === undefined ? plain : JSON.stringify(unquoted(quoted));
+    if (json === undefined)
+      throw this.#syntaxError(at);
+    return { literal: scalarOf(byteString(utf8(json))) };
+  }
+  #nested(parse) {
+    if (++this.#depth > FILTER_DEPTH_MAX)
+      throw invalidArgument(`a JSONPath filter is nested at most ${FILTER_DEPTH_MAX} deep`);
+    const test = parse();
+    this.#depth -= 1;
+    return test;
+  }
+  #take(pattern) {
+    pattern.lastIndex = this.#at;
+    const match = pattern.exec(this.#text);
+    if (match !== null)
+      this.#at = pattern.lastIndex;
+    return match;
+  }
+  #skip(token) {
+    this.#take(SPACE);
+    const isNext = this.#text.startsWith(token, this.#at);
+    if (isNext)
+      this.#at += token.length;
+    return isNext;
+  }
+  #expect(token) {
+    if (!this.#skip(token))
+      throw this.#syntaxError();
+  }
+  #syntaxError(at = this.#at) {
+    const rest = this.#text.slice(at);
+    if (/^\s*=~/.test(rest))
+      return invalidArgument("JSONPath regular expressions, =~, are not supported");
+    if (/^[[,]\s*\(/.test(rest))
+      return invalidArgument("JSONPath script expressions, [(...)], are not supported");
+    const call = /^\w+\(/.exec(rest);
+    if (call !== null)
+      return unsupportedFunction(`${call[0]})`);
+    return invalidArgument(`invalid JSONPath at offset ${Math.max(0, this.#offset + at)}`);
+  }
+}
+function unsupportedFunction(name) {
+  return invalidArgument(`JSONPath functions such as ${name} are not supported`);
 }
 function named2(name) {
   return { kind: "name", name, bytes: utf8(name) };
 }
-function selectorOf([, all, double, single, slice, index]) {
+function selectorOf([, all, quoted, slice, index]) {
   if (all !== undefined)
     return { kind: "all" };
   if (index !== undefined)
@@ -26559,30 +26699,68 @@ function selectorOf([, all, double, single, slice, index]) {
       throw invalidArgument("JSONPath slices with a negative step are not supported");
     return Number.isNaN(from + to) || !(step > 0) ? null : { kind: "slice", from, to, step };
   }
-  const escaped = double ?? single.replace(/\\.|"/g, (one) => one === "\\'" ? "'" : one === '"' ? "\\\"" : one);
-  const name = parseIfJson(`"${escaped}"`);
-  return typeof name === "string" ? named2(name) : null;
+  const name = unquoted(quoted);
+  return name === undefined ? null : named2(name);
+}
+function unquoted(quoted) {
+  if (quoted[0] === '"')
+    return parseIfJson(quoted);
+  const escaped = quoted.slice(1, -1).replace(/\\.|"/g, (one) => one === "\\'" ? "'" : one === '"' ? "\\\"" : one);
+  return unquoted(`"${escaped}"`);
+}
+function operandOf(number) {
+  return number.length <= INTEGER_LENGTH_MAX && /^-?\d+$/.test(number) ? BigInt(number) : Number(number);
+}
+function scalarOf(json) {
+  if (json[0] === '"')
+    return json.includes("\\") ? byteString(utf8(JSON.parse(text(bytesOfString(json))))) : json.slice(1, -1);
+  if (json === "true" || json === "false")
+    return json === "true";
+  if (json === "null")
+    return null;
+  return json.length <= SHORT_NUMBER_LENGTH ? Number(json) : operandOf(json);
 }
 function isDefinite(segments) {
   return segments.every(({ isDeep, selectors: [one, other] }) => !isDeep && !other && (one?.kind === "name" || one?.kind === "index"));
 }
 
+// src/keys/json/path-search.ts
+var MATCHES_MAX = 1e5;
+var PASSES_MAX = 32;
+var SPARE_BYTES = 16 * 1024 * 1024;
+var MEMBER_BYTES = 8;
+var TEST_BYTES = 32;
+var PART_BYTES2 = 64;
+
+class SearchBudget {
+  bytesLeft = SPARE_BYTES;
+}
+
 class PathSearch {
   #bytes;
   #root;
-  #bytesLeft;
-  constructor(bytes) {
+  #known = new Map;
+  #budget;
+  constructor(bytes, budget = new SearchBudget) {
     const start = skipSpace(bytes, 0);
     this.#bytes = bytes;
     this.#root = { first: start, start, end: valueEnd(bytes, start) };
-    this.#bytesLeft = PASSES_MAX * bytes.length + SPARE_BYTES;
+    this.#budget = budget;
+    budget.bytesLeft = Math.max(0, budget.bytesLeft) + PASSES_MAX * bytes.length;
   }
-  find(segments, withHidden = false) {
-    let places = [this.#root];
+  find(segments, withHidden = false, from = this.#root) {
+    let places = [from];
     for (const segment of segments) {
+      if (places.length === 0)
+        break;
       const found = [];
-      for (const place of places)
-        this.#select(place, segment, withHidden && segment === segments.at(-1), found);
+      const parents = places.reverse();
+      while (parents.length > 0) {
+        const members = this.#select(parents.pop(), segment, withHidden && segment === segments.at(-1), found);
+        if (segment.isDeep)
+          for (const member of members.reverse())
+            parents.push(member);
+      }
       places = found;
     }
     return places;
@@ -26590,19 +26768,24 @@ class PathSearch {
   #select(parent, segment, withHidden, found) {
     const opening = this.#bytes[parent.start];
     if (opening !== OPEN_BRACE2 && opening !== OPEN_BRACKET2)
-      return;
+      return [];
     const members = this.membersOf(parent);
+    if (members.length === 0)
+      return members;
     for (const selector of segment.selectors) {
       this.#spend(members.length * MEMBER_BYTES);
-      const chosen = opening === OPEN_BRACE2 ? this.#ofObject(members, selector) : ofArray(members, selector);
+      const chosen = this.#chosen(members, selector, opening === OPEN_BRACE2);
       for (const member of selector.kind === "name" && !withHidden ? chosen.slice(-1) : chosen)
         found.push(member);
       if (found.length > MATCHES_MAX)
         throw new EnvelopeError("TOO_LARGE", `a path has at most ${MATCHES_MAX} matches`);
     }
-    if (segment.isDeep)
-      for (const member of members)
-        this.#select(member, segment, withHidden, found);
+    return members;
+  }
+  #chosen(members, selector, isObject) {
+    if (selector.kind === "filter")
+      return members.filter((member) => this.#holds(selector.test, member));
+    return isObject ? this.#ofObject(members, selector) : ofArray(members, selector);
   }
   membersOf({ start: opening, end: after }) {
     const bytes = this.#bytes;
@@ -26612,6 +26795,12 @@ class PathSearch {
     for (let at = 0;at < children.length; at += 2)
       members.push({ first: children[at], start: children[at + 1], end: valueEnd(bytes, children[at + 1]) });
     return members;
+  }
+  nameOf({ first }) {
+    return JSON.parse(text(this.#bytes.subarray(first, valueEnd(this.#bytes, first))));
+  }
+  namedMembersOf(object) {
+    return new Map(this.membersOf(object).map((member) => [this.nameOf(member), member]));
   }
   #ofObject(members, selector) {
     if (selector.kind !== "name")
@@ -26624,9 +26813,78 @@ class PathSearch {
       return quoted.length === selector.bytes.length + 2 && equalBytes(quoted.subarray(1, -1), selector.bytes);
     });
   }
+  #holds(test, value) {
+    this.#spend(TEST_BYTES);
+    switch (test.kind) {
+      case "||":
+        return test.of.some((one) => this.#holds(one, value));
+      case "&&":
+        return test.of.every((one) => this.#holds(one, value));
+      case "not":
+        return !this.#holds(test.of, value);
+      case "exists":
+        return this.#firstMatch(test.path, value) !== undefined;
+      case "compare":
+        return this.#compares(this.#operand(test.left, value), test.operator, this.#operand(test.right, value));
+      default:
+        return unreachable(test);
+    }
+  }
+  #operand(operand, value) {
+    return "literal" in operand ? operand.literal : this.#firstMatch(operand, value);
+  }
+  #firstMatch(path, tested) {
+    const from = path.isRelative ? tested : this.#root;
+    const known = this.#known.get(path.text);
+    if (known?.from === from)
+      return known.value;
+    const match = this.find(path.segments, false, from)[0];
+    const value = match && this.#valueAt(match);
+    this.#known.set(path.text, { from, value });
+    return value;
+  }
+  #valueAt(place) {
+    const { start, end } = place;
+    if (this.#bytes[start] === OPEN_BRACE2 || this.#bytes[start] === OPEN_BRACKET2)
+      return place;
+    this.#spend(end - start);
+    return scalarOf(byteString(this.#bytes, start, end));
+  }
+  #compares(one, operator, other) {
+    const order = this.#order(one, other);
+    if (operator === "!=")
+      return order !== 0;
+    return order === 0 ? operator.endsWith("=") : operator[0] === "<" ? order < 0 : operator[0] === ">" && order > 0;
+  }
+  #order(one, other) {
+    if (isNumber(one) && isNumber(other))
+      return one < other ? -1 : Number(one > other);
+    if (typeof one === "string" && typeof other === "string") {
+      this.#spend(Math.min(one.length, other.length));
+      return one < other ? -1 : Number(one > other);
+    }
+    return one === other || isContainer2(one) && isContainer2(other) && this.#areEqual(one, other) ? 0 : Number.NaN;
+  }
+  #areEqual(one, other) {
+    if (this.#bytes[one.start] !== this.#bytes[other.start])
+      return false;
+    const [ours, theirs] = [this.#partsOf(one), this.#partsOf(other)];
+    if (ours.size !== theirs.size)
+      return false;
+    for (const [name, part] of ours)
+      if (!theirs.has(name) || this.#order(this.#valueAt(part), this.#valueAt(theirs.get(name))) !== 0)
+        return false;
+    return true;
+  }
+  #partsOf(container) {
+    const isObject = this.#bytes[container.start] === OPEN_BRACE2;
+    const members = this.membersOf(container);
+    this.#spend((members.length + 1) * PART_BYTES2);
+    return new Map(members.map((member, i) => [isObject ? this.nameOf(member) : i, member]));
+  }
   #spend(byteCount) {
-    this.#bytesLeft -= byteCount;
-    if (this.#bytesLeft < 0)
+    this.#budget.bytesLeft -= byteCount;
+    if (this.#budget.bytesLeft < 0)
       throw new EnvelopeError("TOO_LARGE", "the path needs too many passes over the document");
   }
 }
@@ -26638,15 +26896,23 @@ function ofArray(members, selector) {
   const member = members.at(selector.index);
   return member === undefined ? [] : [member];
 }
+function isNumber(value) {
+  return typeof value === "number" || typeof value === "bigint";
+}
+function isContainer2(value) {
+  return typeof value === "object" && value !== null;
+}
 
 // src/keys/json/documents.ts
 var JSON_FEATURE = 28;
 var JSON_EDITS_FEATURE = 144;
+var JSON_FILTERS_FEATURE = 152;
 var SPREAD_BYTES_MAX = 64 * 1024;
 var ANSWER_GROWTH_BYTES_MAX = 16 * 1024 * 1024;
 var LAYOUT_BYTES_MAX = 64;
 var KEPT_BYTES3 = 64 * 1024;
 var SET = record({ isSpread: flag, condition: u32, path: blob, json: rest });
+var FILTERED_SET = filtered2((value) => decodeWhole(SET, value)?.path);
 var CONDITIONS = new Map([
   ["nx", MODIFIER_NX],
   ["xx", MODIFIER_XX]
@@ -26673,6 +26939,7 @@ var JSON_WRITES = [
     answersValue: NEVER,
     provesWrite: ({ kind }) => kind === "ok",
     apply: (context) => orError(() => applySet(context)),
+    laterForm: FILTERED_SET,
     call: { syntax: "json.set <key> <path> <json> [NX|XX]", arity: -4, parse: (words) => orError(() => parseSet(words)) }
   },
   {
@@ -26690,7 +26957,8 @@ var JSON_WRITES = [
     answersValue: NEVER,
     provesWrite: NEVER,
     apply: applyTriple,
-    call: null
+    call: null,
+    laterForm: FILTERED_SET
   },
   {
     number: CommandType.jsonDelete,
@@ -26706,6 +26974,7 @@ var JSON_WRITES = [
     answersValue: NEVER,
     provesWrite: IF_ONE,
     apply: (context) => orError(() => applyDelete2(context)),
+    laterForm: filtered2((path) => path),
     call: { syntax: "json.del <key> [<path>]", arity: -2, parse: (words) => orError(() => parseDelete(words)) }
   }
 ];
@@ -26715,7 +26984,7 @@ var JSON_READS = [
     place: "requester",
     rights: Right.read,
     call: {
-      syntax: "json.get <key> [INDENT <text>] [NEWLINE <text>] [SPACE <text>] [<path> ...]",
+      syntax: "json.get <key> [INDENT <text>] [NEWLINE <text>] [SPACE <text>] [FORMAT STRING] [<path> ...]",
       arity: -2,
       parse: (words) => orError(() => parseGet(words))
     }
@@ -26728,6 +26997,10 @@ function orError(work) {
   if (!["INVALID_ARGUMENT", "TOO_LARGE", "NOT_JSON"].includes(outcome.code))
     throw outcome;
   return errorResult(outcome.code, outcome.message);
+}
+function filtered2(pathIn) {
+  const isIn = (value) => orError(() => parseQuery(text(pathIn(bytesIn(value)) ?? EMPTY_BYTES)).hasFilter) === true;
+  return { feature: JSON_FILTERS_FEATURE, isIn };
 }
 function checked(document) {
   const problem = jsonProblem(document);
@@ -26867,15 +27140,18 @@ function parseGet(words) {
       if (words.view(i).length > LAYOUT_BYTES_MAX)
         return invalid(`${word} has at most ${LAYOUT_BYTES_MAX} bytes`);
       layout[word] = new Uint8Array(words.view(i));
+    } else if (word === "format" && i + 1 < words.count) {
+      if (words.word(++i) !== "string")
+        return invalid("the only supported FORMAT is STRING");
     } else if (word !== "noescape")
       paths.add(words.text(i));
   }
   return readerOf((paths.size === 0 ? ["."] : [...paths]).map(parseQuery), layout);
 }
-function readerOf(paths, layout) {
+function readerOf(paths, layout, budget) {
   const read = (document) => {
     const bytesMax = document.length + ANSWER_GROWTH_BYTES_MAX;
-    const answer = answerOf(checked(document), paths, bytesMax);
+    const answer = answerOf(checked(document), paths, bytesMax, budget);
     WRITER4.reset(KEPT_BYTES3);
     if (!writeJson(answer, layout, WRITER4, bytesMax))
       throw LONG_ANSWER;
@@ -26883,9 +27159,9 @@ function readerOf(paths, layout) {
   };
   return (value) => value === null ? NIL : orError(() => read(value));
 }
-function answerOf(document, paths, bytesMax) {
+function answerOf(document, paths, bytesMax, budget) {
   const isLegacy = paths.every((path) => path.isLegacy);
-  const search = new PathSearch(document);
+  const search = new PathSearch(document, budget);
   WRITER4.reset(KEPT_BYTES3);
   for (const [i, path] of paths.entries()) {
     const found = search.find(path.segments);
@@ -27616,6 +27892,7 @@ var HISTORY_FEATURE = 11;
 var PLACEMENT_FEATURE = 22;
 var INTEGRITY_FEATURE = 24;
 var CACHE_FEATURE = 80;
+var QUEUES_FEATURE = 160;
 var DEFAULT_BATCH = 1000;
 var DAY_MS = 86400000;
 var RETENTION_MS_MAX = 36500 * DAY_MS;
@@ -27674,6 +27951,10 @@ var MAXMEMORY_POLICY = choice([
   "volatile-random",
   "volatile-ttl"
 ]);
+var SWITCH = {
+  ...choice(["off", "on"]),
+  parse: (text) => /^(on|true|yes)$/i.test(text) ? "on" : /^(off|false|no)$/i.test(text) ? "off" : null
+};
 function choice(words) {
   return {
     form: "text",
@@ -27889,6 +28170,18 @@ var TABLE = [
     feature: CACHE_FEATURE,
     isChangeable: true,
     isCopiedToShards: false
+  },
+  {
+    field: "queues",
+    name: "queues",
+    word: "queues",
+    label: "Queues",
+    description: "Whether the bucket holds the job queues of the typed client. It then lies in a single shard.",
+    type: SWITCH,
+    right: "admin",
+    feature: QUEUES_FEATURE,
+    isChangeable: false,
+    isCopiedToShards: false
   }
 ];
 var BUCKET_SETTINGS = TABLE;
@@ -27903,6 +28196,7 @@ var ORDERED_FIELDS = [
   "changesMs",
   "placement",
   "integrity",
+  "queues",
   ...CACHE_FIELDS
 ];
 function isLimit({ right }) {
@@ -27928,6 +28222,110 @@ function isSet({ type }, value) {
 }
 function fitsKind(field, isQuorum) {
   return !(isQuorum ? ORDERED_FIELDS : QUORUM_FIELDS).includes(field);
+}
+
+// src/record/job-format.ts
+var Stage = { waiting: "\x01", running: "\x02", failed: "\x03" };
+var ENTRIES = "e";
+var PLACE_BYTES = 15;
+var TIME_MS_MAX = 2 ** 48 - 1;
+var END_OF_QUEUE = "\x00";
+function placeKey(queue, id) {
+  return `p${queue}${END_OF_QUEUE}${id}`;
+}
+function entryKey(queue, place, id = "") {
+  return `${ENTRIES}${queue}${END_OF_QUEUE}${place}${id}`;
+}
+function jobName(key) {
+  const end = key.indexOf(END_OF_QUEUE);
+  return end < 0 ? { queue: key.slice(1), id: "" } : { queue: key.slice(1, end), id: key.slice(end + 1) };
+}
+function entryName(key) {
+  const { queue, id: rest } = jobName(key);
+  return { queue, place: rest.slice(0, PLACE_BYTES), id: rest.slice(PLACE_BYTES) };
+}
+function timedPlace(stage, timeMs, order = 0) {
+  return stage + u48(Math.min(timeMs, TIME_MS_MAX)) + u322(order / 2 ** 32) + u322(order);
+}
+function timeOfPlace(place) {
+  return numberIn(place, 1, 6);
+}
+function decodeJobMove(move) {
+  const toStart = 4 + numberIn(move, 0, 1);
+  const entryStart = toStart + numberIn(move, 1, 1);
+  const entryEnd = entryStart + numberIn(move, 2, 2);
+  return {
+    from: move.slice(4, toStart),
+    to: move.slice(toStart, entryStart),
+    entry: move.slice(entryStart, entryEnd),
+    expected: move.slice(entryEnd)
+  };
+}
+function u162(value) {
+  return String.fromCharCode(value >>> 8 & 255, value & 255);
+}
+function u322(value) {
+  return String.fromCharCode(value >>> 24, value >>> 16 & 255, value >>> 8 & 255, value & 255);
+}
+function u48(value) {
+  return u162(value / 2 ** 32) + u322(value);
+}
+function numberIn(bytes, start, byteCount) {
+  let value = 0;
+  for (let at = start;at < start + byteCount; at++)
+    value = 256 * value + (bytes.charCodeAt(at) || 0);
+  return value;
+}
+
+// src/keys/strings/jobs.ts
+var JOB_WRITES = [
+  {
+    number: CommandType.moveJob,
+    place: "transaction",
+    feature: QUEUES_FEATURE,
+    keys: keysOfMove,
+    rights: Right.read | Right.write,
+    reads: "value",
+    growth: "none",
+    copied: "given",
+    expiry: "given",
+    event: "set",
+    answersValue: (modifiers) => (modifiers & MODIFIER_GET) !== 0,
+    provesWrite: NEVER,
+    apply: moveJob,
+    call: null
+  }
+];
+function keysOfMove(key, value) {
+  const { queue, id } = jobName(byteString(key.bytes, key.start, key.end));
+  const { from, to } = decodeJobMove(byteString(value.bytes, value.start, value.end));
+  const names = [placeKey(queue, id), entryKey(queue, from, id)];
+  if (to !== "")
+    names.push(entryKey(queue, to, id));
+  return { target: key, sources: names.map((name) => rangeOf(bytesOfString(name))) };
+}
+function moveJob(context) {
+  const { bytes, keyStart, keyEnd, valueStart, valueEnd, modifiers } = context.command;
+  const key = byteString(bytes, keyStart, keyEnd);
+  const { queue, id } = jobName(key);
+  const { from, to, entry, expected } = decodeJobMove(byteString(bytes, valueStart, valueEnd));
+  const fromKey = entryKey(queue, from, id);
+  const found = context.versionOf(fromKey);
+  if (found === null)
+    return NIL;
+  if (expected !== "" && found.collection === null && byteString(context.presentValue()) !== expected)
+    return NIL;
+  const hasValue = (modifiers & MODIFIER_GET) !== 0 && context.versionOf(key)?.collection === null;
+  const result = hasValue ? { kind: "bytes", bytes: context.presentValue() } : OK;
+  if (to !== from) {
+    context.putAt(fromKey, null);
+    context.putAt(placeKey(queue, id), to === "" ? null : bytesOfString(to));
+  }
+  if (to === "")
+    context.remove();
+  else
+    context.putAt(entryKey(queue, to, id), bytesOfString(entry));
+  return result;
 }
 
 // src/core/bytes/sha256.ts
@@ -28481,7 +28879,8 @@ function applyPut2(context) {
 function applyConditionalPut(context) {
   const { modifiers, bytes, valueStart, valueEnd } = context.command;
   const wantsOld = (modifiers & MODIFIER_GET) !== 0;
-  const isPresent = wantsOld ? context.isPresent() : modifiers !== 0 && context.exists();
+  const needsString = (modifiers & (MODIFIER_GET | MODIFIER_STRING)) !== 0;
+  const isPresent = needsString ? context.isPresent() : modifiers !== 0 && context.exists();
   const old = wantsOld && isPresent ? { kind: "bytes", bytes: context.presentValue() } : NIL;
   const forbidden = isPresent ? MODIFIER_NX : MODIFIER_XX;
   if ((modifiers & forbidden) !== 0)
@@ -28565,11 +28964,11 @@ class Matches {
   membersOf(container) {
     return this.#search.membersOf(container);
   }
-  nameOf({ first }) {
-    return JSON.parse(text(this.document.subarray(first, valueEnd(this.document, first))));
+  nameOf(member) {
+    return this.#search.nameOf(member);
   }
   namedMembersOf(object) {
-    return new Map(this.membersOf(object).map((member) => [this.nameOf(member), member]));
+    return this.#search.namedMembersOf(object);
   }
   notFound(type) {
     const kind = type === "boolean" ? "a bool" : `${type === "string" ? "a" : "an"} ${type}`;
@@ -28711,7 +29110,6 @@ function sizeOf(container) {
 
 // src/keys/json/updates.ts
 var JSON_UPDATES_FEATURE = 57;
-var INTEGER_LENGTH_MAX = 40;
 var RESULT_BYTES_MAX = 32;
 var NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 var UPDATE = record({ isSpread: flag, path: blob, json: rest });
@@ -28726,7 +29124,8 @@ var UPDATE_FACTS = {
   expiry: "kept",
   event: "set",
   answersValue: ALWAYS,
-  provesWrite: NEVER
+  provesWrite: NEVER,
+  laterForm: filtered2((value) => decodeWhole(UPDATE, value)?.path)
 };
 var JSON_UPDATE_WRITES = [
   {
@@ -28794,9 +29193,6 @@ function calculate(matches, edits, json, operator) {
   if (answer === undefined)
     throw invalidArgument(`Path '${path.text}' does not exist or does not contains a number`);
   return { kind: "bytes", bytes: utf8(answer) };
-}
-function operandOf(number) {
-  return number.length <= INTEGER_LENGTH_MAX && /^-?\d+$/.test(number) ? BigInt(number) : Number(number);
 }
 function combined(one, other, isSum) {
   if (typeof one === "bigint" && typeof other === "bigint")
@@ -28881,7 +29277,8 @@ var EDITS = [
     operands: (words) => ({ index: words.integer(3) ?? NO_INTEGER, lastIndex: words.integer(4) ?? NO_INTEGER })
   }
 ];
-var SHARED = { ...UPDATE_FACTS, feature: JSON_EDITS_FEATURE, call: null };
+var FILTERED_EDIT = filtered2((value) => decodeWhole(EDIT, value)?.path);
+var SHARED = { ...UPDATE_FACTS, feature: JSON_EDITS_FEATURE, laterForm: FILTERED_EDIT, call: null };
 var GROWING = {
   ...SHARED,
   number: CommandType.jsonEdit,
@@ -29056,6 +29453,7 @@ var WRITES = [
   ...BIT_FIELD_WRITES,
   ...TRANSFER_WRITES,
   ...LEDGER_WRITES,
+  ...JOB_WRITES,
   ...MERGE_WRITES,
   ...JSON_WRITES,
   ...JSON_UPDATE_WRITES,
@@ -29073,6 +29471,10 @@ for (const row of [...WRITES, ...JSON_EDIT_CALLS, ...READS2]) {
   assert(!NAMED_ROWS.has(name), "a name has one row");
   NAMED_ROWS.set(name, row);
 }
+var COMMAND_NAMES = new Map([
+  ...WRITES.flatMap(({ number, call }) => call === null ? [] : [[number, call.syntax.split(" ")[0]]]),
+  ...Object.entries(CommandType).map(([name, number]) => [number, name])
+]);
 var COMMAND_FEATURES = new Map(WRITES.flatMap(({ feature, call }) => feature === null ? [] : [[feature, call?.syntax.split(" ")[0]]]));
 var NOT_UPGRADED_FOR_COMMAND = invalid("nodes of an older version do not know this command: upgrade all nodes first");
 var OUT_OF_PLACE = invalid("a command of this type does not belong here");
@@ -30816,6 +31218,7 @@ class Rehearsal {
   valueBytesMax = REHEARSED_BYTES_MAX;
   allowsBulk = true;
   allowsFieldExpiry = true;
+  allowsStreamCounts = true;
   #store;
   #bucket;
   #name;
@@ -30877,7 +31280,7 @@ class Rehearsal {
 }
 
 // src/shard/collection-versions.ts
-var PART_BYTES2 = 16 * 1024 * 1024;
+var PART_BYTES3 = 16 * 1024 * 1024;
 var KEY4 = new Uint8Array(PAGE_KEY_BYTES);
 var PAGE3 = new NewVersion;
 var AHEAD = new KeysAhead;
@@ -30911,7 +31314,7 @@ function meteredPages(head, pages) {
     const page = pages.find(id, number);
     const byteCount = page === null ? 0 : page.valueEnd - page.valueStart;
     readBytes += byteCount;
-    willCopy(byteCount, Math.max(readBytes, Math.min(wholeBytes, PART_BYTES2)));
+    willCopy(byteCount, Math.max(readBytes, Math.min(wholeBytes, PART_BYTES3)));
     return page;
   };
   return {
@@ -31455,6 +31858,7 @@ function readOneKey(version, string, call, pages) {
     valueBytesMax: pages.valueBytesMax,
     allowsBulk: false,
     allowsFieldExpiry: true,
+    allowsStreamCounts: true,
     page(_key, id, number) {
       const page = pages.find(id, number);
       return page && copiedValue(page);
@@ -32850,6 +33254,9 @@ class TransactionContext {
   set(key, value, expiryMs, cause) {
     this.#change(key, value, expiryMs, cause);
   }
+  putAt(key, value) {
+    this.#change(key, value && ChangingValue.of(value, 0, value.length), 0);
+  }
   describeCollection() {
     const collection = this.#foundCollection();
     if (collection === null)
@@ -32898,6 +33305,9 @@ class TransactionContext {
   }
   get allowsFieldExpiry() {
     return this.#outer.allowsFieldExpiry;
+  }
+  get allowsStreamCounts() {
+    return this.#outer.allowsStreamCounts;
   }
   onlyStrings() {
     return this.#outer.onlyStrings();
@@ -34125,14 +34535,14 @@ class OpenCollections {
     return waiting === null && !fences.has(bucket) && store.mayDefer(bucket);
   }
   #run(keyHash) {
-    const { command, store, allowsBulk, allowsFieldExpiry } = this.#context;
+    const { command, store, allowsBulk, allowsFieldExpiry, allowsStreamCounts } = this.#context;
     const key = this.#keyOf(keyHash);
     const call = key && decodeCall({ bytes: command.bytes, start: command.valueStart, end: command.valueEnd });
     if (key === null || call === null)
       return null;
     const { stampHigh, stampLow, origin } = command;
     const { byteCount, versionCount } = key;
-    const result = key.run({ call, stampHigh, stampLow, origin, allowsBulk, allowsFieldExpiry });
+    const result = key.run({ call, stampHigh, stampLow, origin, allowsBulk, allowsFieldExpiry, allowsStreamCounts });
     this.#stepCount += 1;
     this.#byteCount += key.byteCount - byteCount;
     this.#versionCount += key.versionCount - versionCount;
@@ -34263,6 +34673,9 @@ class OpenKey {
   }
   get allowsFieldExpiry() {
     return this.#collection.step.allowsFieldExpiry;
+  }
+  get allowsStreamCounts() {
+    return this.#collection.step.allowsStreamCounts;
   }
   nextSeed() {
     const { stampHigh, stampLow } = this.#collection.step;
@@ -35037,6 +35450,9 @@ class CommandContext {
   }
   get allowsFieldExpiry() {
     return (this.command.modifiers & MODIFIER_FIELD_EXPIRY) !== 0;
+  }
+  get allowsStreamCounts() {
+    return (this.command.modifiers & MODIFIER_STREAM_COUNTS) !== 0;
   }
   isPresent() {
     const isPresent = this.exists();
@@ -40414,8 +40830,8 @@ class LookUpBatch {
 }
 
 // src/shard/reads/gets.ts
-var PART_BYTES3 = 32 * 1024;
-var KEPT_BYTES_MAX3 = 8 * PART_BYTES3;
+var PART_BYTES4 = 32 * 1024;
+var KEPT_BYTES_MAX3 = 8 * PART_BYTES4;
 
 class Gets {
   #failure;
@@ -40449,7 +40865,7 @@ class Gets {
         answers.defer(i, this.#wanted[i], outcome);
       }
       const tail = typeof outcome === "number" ? null : outcome;
-      if (i < count - 1 && tail === null && this.#writer.length < PART_BYTES3)
+      if (i < count - 1 && tail === null && this.#writer.length < PART_BYTES4)
         continue;
       for (;typeof outcome !== "number" && i < count - 1 && isSame2(keys, this.#wanted[i], this.#wanted[i + 1]); i++) {
         if (this.#wanted[i + 1].reservationBytes < this.#answerBytes)
@@ -41281,6 +41697,7 @@ function readPages(store, read, clockMs, valueBytesMax) {
     valueBytesMax,
     allowsBulk: true,
     allowsFieldExpiry: true,
+    allowsStreamCounts: true,
     nextSeed: () => callKeys(rangeOf(read.call)).length > 1 ? abandon() : [0, 0, 0],
     versionOf: (key) => key === name ? version : null,
     stringOf: () => read.key,
@@ -41690,7 +42107,7 @@ class ReadRequests {
     if (read.type === "integrity" && read.query.kind === "hashedPage") {
       const { index, id } = read.query;
       this.#run(task, () => encodeAnswer(this.#parts.applier.pages.find(index, id)));
-    } else if (read.type === "index" || read.type === "integrity" || read.type === "cache")
+    } else if (read.type === "index" || read.type === "integrity" || read.type === "cache" || read.type === "queues")
       this.#askModule(task, read.type, read, nowMs);
     else
       this.#run(task, () => answerRead(this.#parts, read, nowMs));
@@ -47116,6 +47533,197 @@ class ShardCaches {
   }
 }
 
+// src/bridge/queue-read-format.ts
+var QUEUE = record({ name: blob, waiting: u64, delayed: u64, running: u64, failed: u64 });
+var QUEUE_REPORT = record({
+  isCounted: flag,
+  queues: list(QUEUE, 36)
+});
+
+// src/modules/queues/shard/queue-tally.ts
+var COUNTED_QUEUES_MAX = 1e4;
+var VISITS_MAX3 = 16384;
+var ENTRY_BYTE = ENTRIES.charCodeAt(0);
+var COUNTING = { isCounted: false, queues: [] };
+
+class QueueTally {
+  isSpoiled = false;
+  #store;
+  #bucket;
+  #queues = new Map;
+  #hasTooMany = false;
+  #uncounted = ENTRIES;
+  #wasPresent = false;
+  #visitsLeft = 0;
+  constructor(store, bucket) {
+    this.#store = store;
+    this.#bucket = bucket;
+    store.observe(bucket, this);
+  }
+  willWrite({ bucket, keyBytes, keyStart, keyEnd, keyHash }) {
+    if (keyBytes[keyStart] !== ENTRY_BYTE)
+      return;
+    const store = this.#store;
+    try {
+      this.#wasPresent = store.find(bucket, keyBytes, keyStart, keyEnd, keyHash) && store.kind !== VersionKind.tombstone;
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError))
+        throw cause;
+      this.isSpoiled = true;
+    }
+  }
+  written({ keyBytes, keyStart, keyEnd, kind, stampHigh, stampLow }) {
+    if (keyBytes[keyStart] !== ENTRY_BYTE)
+      return;
+    const change = Number(kind !== VersionKind.tombstone) - Number(this.#wasPresent);
+    const key = byteString(keyBytes, keyStart, keyEnd);
+    if (change !== 0 && (this.#uncounted === null || key < this.#uncounted))
+      this.#change(key, change, stampMilliseconds(stampHigh, stampLow));
+  }
+  report(queue, nowMs) {
+    this.isSpoiled = true;
+    const timer = this.#store.beginStep();
+    this.#visitsLeft = VISITS_MAX3;
+    if (this.#uncounted !== null)
+      this.#uncounted = this.#walk(ENTRIES, this.#uncounted, timer, (key, isPresent) => {
+        if (isPresent)
+          this.#change(key, 1, nowMs);
+        return true;
+      });
+    if (this.#hasTooMany)
+      return null;
+    const names = queue === null ? [...this.#queues.keys()] : this.#queues.has(queue) ? [queue] : [];
+    const isCounted = this.#uncounted === null && names.every((name) => this.#advance(name, nowMs, timer));
+    this.isSpoiled = false;
+    if (!isCounted)
+      return COUNTING;
+    return { isCounted, queues: names.map((name) => ({ ...this.#queues.get(name), name: bytesOfString(name) })) };
+  }
+  #change(key, change, nowMs) {
+    const { queue, place } = entryName(key);
+    const tally = this.#tallyOf(queue);
+    if (tally === undefined)
+      return;
+    if (place[0] === Stage.running)
+      tally.running += change;
+    else if (place[0] === Stage.failed)
+      tally.failed += change;
+    else if (place[0] === Stage.waiting) {
+      const dueMs = timeOfPlace(place);
+      if (key >= tally.horizon && dueMs <= nowMs && dueMs < tally.firstDelayedMs)
+        tally.horizon = horizonAt(queue, dueMs);
+      if (key < tally.horizon)
+        tally.waiting += change;
+      else {
+        tally.delayed += change;
+        tally.firstDelayedMs = tally.delayed === 0 ? Infinity : Math.min(tally.firstDelayedMs, dueMs);
+      }
+    }
+  }
+  #tallyOf(queue) {
+    const queues = this.#queues;
+    const known = queues.get(queue);
+    if (known !== undefined || this.#hasTooMany)
+      return known;
+    if (queues.size >= 2 * COUNTED_QUEUES_MAX) {
+      for (const [name, { waiting, delayed, running, failed }] of queues)
+        if (waiting + delayed + running + failed === 0)
+          queues.delete(name);
+      this.#hasTooMany = queues.size > COUNTED_QUEUES_MAX;
+    }
+    const horizon = entryKey(queue, Stage.waiting);
+    return queues.getOrInsert(queue, {
+      waiting: 0,
+      delayed: 0,
+      running: 0,
+      failed: 0,
+      horizon,
+      firstDelayedMs: Infinity
+    });
+  }
+  #advance(queue, nowMs, timer) {
+    const tally = this.#queues.get(queue);
+    if (tally.firstDelayedMs > nowMs)
+      return true;
+    const end = horizonAt(queue, nowMs);
+    const stop = this.#walk(entryKey(queue, Stage.waiting), tally.horizon, timer, (key, isPresent) => {
+      if (key >= end)
+        return false;
+      tally.waiting += Number(isPresent);
+      tally.delayed -= Number(isPresent);
+      return true;
+    });
+    if (stop !== null && stop < end)
+      tally.horizon = stop;
+    else {
+      if (end > tally.horizon)
+        tally.horizon = end;
+      tally.firstDelayedMs = stop === null || tally.delayed === 0 ? Infinity : timeOfPlace(entryName(stop).place);
+    }
+    return tally.firstDelayedMs > nowMs;
+  }
+  #walk(prefix, from, timer, visit) {
+    using cursor = this.#store.cursor();
+    const found = cursor.newestKeys(this.#bucket, bytesOfString(prefix), bytesOfString(from));
+    for (;found.valid; found.next()) {
+      const key = byteString(found.key, 0, found.keyBytes);
+      if (this.#visitsLeft-- <= 0 || timer.isOver() || !visit(key, found.kind !== VersionKind.tombstone))
+        return key;
+    }
+    return null;
+  }
+}
+function horizonAt(queue, timeMs) {
+  return entryKey(queue, timedPlace(Stage.waiting, Math.floor(timeMs) + 1));
+}
+
+// src/modules/queues/shard.ts
+var TOO_MANY3 = errorResult("TOO_LARGE", `jobs are counted only while at most ${COUNTED_QUEUES_MAX} queues of their bucket have any`);
+var QUEUES_IN_SHARD = {
+  open: () => ({ commands: {} }),
+  serve: ({ parts }) => new ShardQueues(parts)
+};
+
+class ShardQueues {
+  reads = {
+    queues: (read, nowMs, answering) => answering.run(() => this.#answer(read, nowMs))
+  };
+  dueInMs = Number.POSITIVE_INFINITY;
+  #tallies = new Map;
+  #parts;
+  constructor(parts) {
+    this.#parts = parts;
+  }
+  resume() {}
+  step() {
+    return false;
+  }
+  repaired() {
+    for (const tally of this.#tallies.values())
+      tally.isSpoiled = true;
+  }
+  continueOn(parts) {
+    this.#tallies.clear();
+    this.#parts = parts;
+  }
+  close() {
+    return true;
+  }
+  #answer({ bucket, queue }, nowMs) {
+    const { store, context } = this.#parts;
+    for (const [id, tally] of this.#tallies) {
+      if (!tally.isSpoiled && !context.fences.has(id))
+        continue;
+      store.unobserve(id, tally);
+      this.#tallies.delete(id);
+    }
+    store.undecided.checkBucket(bucket);
+    const tally = this.#tallies.getOrInsertComputed(bucket, () => new QueueTally(store, bucket));
+    const report = tally.report(queue && byteString(queue), nowMs);
+    return report === null ? TOO_MANY3 : { kind: "bytes", bytes: encodeWhole(QUEUE_REPORT, report) };
+  }
+}
+
 // src/modules/scripts/shard.ts
 var FIXED_BYTES6 = 128;
 var SCRIPTS_IN_SHARD = {
@@ -47138,7 +47746,14 @@ function applyChangeLibraries(context) {
 
 // src/node/shard-modules.ts
 function listWith(graphs) {
-  return [INTEGRITY_IN_SHARD, searchInShard(graphs), SCHEMAS_IN_SHARD, CACHE_IN_SHARD, SCRIPTS_IN_SHARD];
+  return [
+    INTEGRITY_IN_SHARD,
+    searchInShard(graphs),
+    SCHEMAS_IN_SHARD,
+    CACHE_IN_SHARD,
+    SCRIPTS_IN_SHARD,
+    QUEUES_IN_SHARD
+  ];
 }
 var SHARD_MODULES = listWith();
 function modulesOfThread(options, wake) {
