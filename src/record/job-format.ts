@@ -74,7 +74,7 @@ export function entryKey(queue: string, place: string, id = ""): string {
 
 /** The queue and the id in the key of a value or a place. */
 export function jobName(key: string): { readonly queue: string; readonly id: string } {
-  const end = key.indexOf(END_OF_QUEUE);
+  const end = key.indexOf(END_OF_QUEUE, 1);
   return end < 0 ? { queue: key.slice(1), id: "" } : { queue: key.slice(1, end), id: key.slice(end + 1) };
 }
 
