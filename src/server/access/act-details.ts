@@ -17,6 +17,8 @@ export interface Audit {
   readonly hidesTarget?: boolean;
   /** The argument after the subcommand is the bucket that the command changes. */
   readonly namesBucket?: boolean;
+  /** A user without this right may send the command, but it then changes nothing and is no act. */
+  readonly right?: number;
 }
 
 /** ACL rules for passwords begin with <, > or #, and a misplaced one must not reach the audit log as a name. */

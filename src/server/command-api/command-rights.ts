@@ -217,8 +217,9 @@ export function fullName(entry: CommandInfo, request: RequestArguments): string 
 }
 
 /** Whether the command must be recorded before it is executed. */
-export function isAct(entry: CommandInfo, request: RequestArguments): boolean {
-  return auditOf(entry, request) !== undefined;
+export function isAct(entry: CommandInfo, request: RequestArguments, principal: Principal): boolean {
+  const audit = auditOf(entry, request);
+  return audit !== undefined && (audit.right === undefined || principal.mayEverywhere(audit.right));
 }
 
 /** An act with the name of its target and without anything that could be a secret; null if it is no act. */

@@ -252,7 +252,8 @@ export class CommandIntake {
 
   /** Whether the command is written to the audit log before it runs. */
   #isRecorded(entry: CommandEntry, request: RequestArguments): boolean {
-    return entry.keys[0] === 0 && this.#client.login.recordsActs && isAct(entry, request);
+    const { login } = this.#client;
+    return entry.keys[0] === 0 && login.recordsActs && isAct(entry, request, login.principal);
   }
 
   #recordFirst(entry: CommandEntry, request: RequestArguments): void {
@@ -381,6 +382,8 @@ export class CommandIntake {
   /** Checks the rights again, because they may have changed during the wait. */
   #runAfterWait(entry: CommandEntry, request: RequestArguments): void {
     const isRecorded = this.#act !== null;
+    // The user may have gained the right that makes the command an act.
+    if (!isRecorded && this.#isRecorded(entry, request)) return this.#recordFirst(entry, request);
     this.#beginAct();
     if (this.#isPermitted(entry, request)) this.#run(entry, request, this.order.roleOf(entry, request));
     else this.#afterSilence();

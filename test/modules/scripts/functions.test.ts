@@ -178,7 +178,8 @@ test("a change needs the right cluster and is audited, and a call has the rights
 });
 
 longTest("a user with any right may send a stored library again, and nothing else", async () => {
-  await using own = await serveWithCli({ shards: 1 });
+  using place = temporaryDirectory();
+  await using own = await serveWithCli({ shards: 1, path: place.path });
   await own.ask("FUNCTION", "LOAD", returning(1));
   await own.ask(..."USER ADD root PASSWORD long-enough-1 ROLES admin,cluster".split(" "));
   await own.ask("AUTH", "root", "long-enough-1");
@@ -202,6 +203,10 @@ longTest("a user with any right may send a stored library again, and nothing els
   const [raced] = await Promise.all([again(returning(1)), own.ask("FUNCTION", "DELETE", "l")]);
   expect(["l", denied("worker")]).toContain(raced);
   expect([await again(returning(1)), await own.ask("FUNCTION", "LIST")]).toEqual([denied("worker"), []]);
+  const lines = (await Bun.file(`${place.path}/audit.log`).text()).trim().split("\n");
+  expect(
+    lines.map((line) => JSON.parse(line)).filter(({ event, user }) => event === "act" && user === "worker"),
+  ).toEqual([]);
 });
 
 test("concurrent loads all take effect", async () => {

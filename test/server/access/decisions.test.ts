@@ -181,7 +181,7 @@ test("acts upon the cluster are recorded, looking is not", () => {
   const isRecorded = (line: string): boolean => {
     const request = requestOf(line);
     const entry = TABLE.at(request)!;
-    return isAct(entry, request);
+    return isAct(entry, request, ANYBODY);
   };
   const acts = [
     "FLUSHALL",

@@ -39,6 +39,7 @@ const listedBytes = new WeakMap<ConnectedClient, number>();
 /** Code may hold secrets, so the audit log gets its name and its hash. */
 const LOAD_AUDIT: Audit = {
   hidesTarget: true,
+  right: Right.cluster,
   details(request) {
     const source = stringAt(request, request.count - 1);
     const library = caught(() => libraryName(source));
