@@ -2,6 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
+import { RealDisk } from "../../../src/env/disk/real-disk.ts";
 import { COLLECTION_ROWS } from "../../../src/keys/collections/commands.ts";
 import { logTypeOf } from "../../../src/keys/collections/writes.ts";
 import { encodeArgs } from "../../../src/record/collections/call-format.ts";
@@ -65,6 +66,8 @@ test("the log decides whether a range is cut, and whether a head with stale entr
 });
 
 test("a command that waits for a memtable is computed once", () => {
+  // After a read from the device, a shard also rehearses its next commands to prefetch their keys.
+  using _reads = spyOn(RealDisk.prototype, "deviceReads").mockReturnValue(0);
   using harness = new ShardHarness({ memtableBytes: 128 * KIB });
   using pushes = spyOn(COLLECTION_ROWS.get("rpush"), "run");
   using sorts = spyOn(COLLECTION_ROWS.get("sort"), "run");
