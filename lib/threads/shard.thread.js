@@ -28237,7 +28237,7 @@ function entryKey(queue, place, id = "") {
   return `${ENTRIES}${queue}${END_OF_QUEUE}${place}${id}`;
 }
 function jobName(key) {
-  const end = key.indexOf(END_OF_QUEUE);
+  const end = key.indexOf(END_OF_QUEUE, 1);
   return end < 0 ? { queue: key.slice(1), id: "" } : { queue: key.slice(1, end), id: key.slice(end + 1) };
 }
 function entryName(key) {
