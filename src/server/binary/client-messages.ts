@@ -2,8 +2,8 @@
  * The requests `publish` and `subscribe` of one client of the binary protocol, on the channels of the Redis port. Like
  * a watch, a subscription is an unanswered request that does not count as an operation under way.
  *
- * Messages wait here while a subscription lacks credits. Where a Redis subscriber would be disconnected, they are
- * dropped and the client is told so, because the connection carries other calls too. Main thread only.
+ * Messages wait here while a subscription lacks credits. If too many wait, the node drops them and sends `missed`. It
+ * does not close the connection as for a Redis subscriber, because other calls use it too. Main thread only.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { type BinaryReply, messageCredits } from "../../wire/binary-reply-format.ts";
