@@ -211,7 +211,9 @@ test.each([
 
 test("SCAN returns pages above 50,000 keys, and all matches at once below", async () => {
   using scanner = Object.assign(client.duplicate({ db: 9 }), { [Symbol.dispose]: () => scanner.disconnect() });
-  await scanner.mset(Array.from({ length: 51_000 }, (_, i) => [`s:${i}`, ""]).flat());
+  // On a busy machine, one MSET of all keys could outlast the lease of its locks.
+  for (let first = 0; first < 51_000; first += 500)
+    await scanner.mset(Array.from({ length: 500 }, (_, i) => [`s:${first + i}`, ""]).flat());
   const whole = `redis.call('del', 's:7') redis.call('set', 's:new', '')
     local cursor, seen, count, pages = '0', {}, 0, 0
     repeat
