@@ -27,7 +27,12 @@ export const JOB_ERROR_BYTES_MAX = 1024;
 export const ADDS_MAX = 32;
 /** The most jobs that one request takes, reports or lists. */
 export const JOBS_MAX = 256;
+/**
+ * The token of a lease: 12 bytes that name a take, and a big-endian u16 that counts its repetitions. Each request has
+ * its own token, so a delayed one cannot put a job under a token that the worker uses in its reports.
+ */
 export const LEASE_TOKEN_BYTES = 14;
+export const TAKE_NAME_BYTES = 12;
 
 /** A waiting job is due, and a delayed one is not. */
 export const JOB_STATES = ["waiting", "delayed", "running", "failed"] as const;
@@ -84,7 +89,7 @@ export const QUEUE_REQUESTS = {
   addJobs: [86, { ...QUEUE, once, transaction: orNil(count), attempts: count32, jobs: listOf(newJob, ADDS_MAX) }],
   /**
    * `jobs` with at most `count` due jobs, now held under `token`, and a flag for each report that is true if its lease
-   * was held. With `isRepeated`, the jobs that an earlier request has taken under this token come first.
+   * was held. If earlier requests of the same take hold jobs, it takes those instead.
    */
   workJobs: [
     87,
@@ -93,7 +98,6 @@ export const QUEUE_REQUESTS = {
       reports: listOf(report, JOBS_MAX),
       count: count32,
       token: bytes,
-      isRepeated: bool,
       leaseMs: count32,
       attempts: count32,
     },
@@ -125,6 +129,16 @@ export type NewJob = Unpacked<typeof newJob>;
 export type WireJob = Unpacked<typeof job>;
 export type JobReport = Unpacked<typeof report>;
 export type JobCounts = Readonly<Record<JobState, number>>;
+
+/** The token for the next repetition of a take. If the count overflows, it carries into the name, as for a new take. */
+export function nextToken(token: Uint8Array): Uint8Array {
+  const next = token.slice();
+  for (let at = next.length - 1; at >= 0; at--) {
+    next[at] = next[at]! + 1;
+    if (next[at] !== 0) break;
+  }
+  return next;
+}
 
 /** The reason why a queue cannot have this name, or null. */
 export function queueNameProblem(name: Uint8Array): string | null {

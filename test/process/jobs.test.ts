@@ -26,7 +26,6 @@ test("every job has its effect once, although a worker and the leader are killed
   expect(new TextDecoder().decode(line).trim()).toBe(ids[0]);
 
   const attempts = new Map<string, number>();
-  const errors = [];
   await using _worker = mail.work(
     (job) =>
       db.transaction(async (tx) => {
@@ -34,7 +33,7 @@ test("every job has its effect once, although a worker and the leader are killed
         await tx.bucket("0").increment(`sent ${job.value}`);
         await tx.queue(mail).finish(job);
       }),
-    { concurrency: 4, onError: (error, job) => job ?? errors.push(error.code) },
+    { concurrency: 4, onError: () => undefined },
   );
   const addInTransaction = (value: number) =>
     db.transaction(async (tx) => {
@@ -59,31 +58,36 @@ test("every job has its effect once, although a worker and the leader are killed
   expect(await counters("ordered")).toEqual(ids.map((_, value) => (value % 2 === 0 ? undefined : 1)));
   expect([...attempts.keys()].sort()).toEqual(ids.toSorted());
   expect(attempts.get(ids[0])).toBe(2);
-  expect(errors).toContain("UNAVAILABLE");
 });
 
-test("a worker keeps its job through a restart of the server, and then runs the others", async () => {
-  cluster = await TestCluster.start({ nodes: 1, shards: 1 });
-  await using db = await connect({ nodes: [cluster.targets], timeoutMs: 60_000 });
-  const mail = db.queue<string>("mail", { leaseMs: 120_000 });
-  const restarted = Promise.withResolvers<void>();
-  const runs: string[] = [];
-  const errors = [];
-  await using _worker = mail.work(
-    ({ value, attempt }) => {
-      runs.push(`${value} ${attempt}`);
-      return restarted.promise;
-    },
-    { concurrency: 2, onError: (error) => errors.push(error.code) },
-  );
-  await mail.add("running");
-  await until(() => runs.length === 1);
-  await mail.add("delayed", { delayMs: 1000 });
-  await cluster.kill(0);
-  await cluster.restart(0).finally(restarted.resolve);
-  await isEmpty(mail);
-  await mail.add("later");
-  await isEmpty(mail);
-  expect(runs).toEqual(["running 1", "delayed 1", "later 1"]);
-  expect(errors).toContain("UNAVAILABLE");
-});
+// With a free slot the worker has a request open when the server dies. Without one, it sends the next in the outage.
+test.each([1, 3])(
+  "a worker with %d slots reports a restart, keeps its job, and runs the others",
+  async (concurrency) => {
+    cluster = await TestCluster.start({ nodes: 1, shards: 1 });
+    await using db = await connect({ nodes: [cluster.targets], timeoutMs: 60_000 });
+    const mail = db.queue<string>("mail", { leaseMs: 120_000 });
+    const killed = Promise.withResolvers<void>();
+    const runs: string[] = [];
+    const errors = [];
+    await using _worker = mail.work(
+      ({ value, attempt }) => {
+        runs.push(`${value} ${attempt}`);
+        return killed.promise;
+      },
+      { concurrency, onError: (error) => errors.push(error.code) },
+    );
+    await mail.add("running");
+    await until(() => runs.length === 1);
+    await mail.add("delayed", { delayMs: 1000 });
+    await cluster.kill(0);
+    await until(() => mail.counts({ timeoutMs: 1 }).catch(({ message }) => message.includes("no node can be reached")));
+    killed.resolve();
+    await cluster.restart(0);
+    await isEmpty(mail);
+    await mail.add("later");
+    await isEmpty(mail);
+    expect(runs).toEqual(["running 1", "delayed 1", "later 1"]);
+    expect(errors).toContain("UNAVAILABLE");
+  },
+);

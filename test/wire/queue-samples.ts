@@ -24,7 +24,6 @@ export const QUEUE_REQUESTS: readonly BinaryRequest[] = [
     reports: [{ outcome: "repeated", ...RUN, token, valueBytes: 5, place: EMPTY_BYTES, delayMs: 2000, error }],
     count: 20,
     token,
-    isRepeated: false,
     leaseMs: 30_000,
     attempts: 5,
   },

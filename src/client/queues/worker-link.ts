@@ -1,10 +1,16 @@
 /**
  * The requests of one worker. They pass the client's limit of open calls, so that a busy program loses no lease. They
- * are safe to repeat: a report names its lease, and a repeated take finds the jobs under its token.
+ * are safe to repeat: a report names its lease, and a repeated take finds the jobs of its earlier requests.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
-import { type JobReport, LEASE_TOKEN_BYTES, type WireJob } from "../../wire/queue-format.ts";
+import {
+  type JobReport,
+  LEASE_TOKEN_BYTES,
+  nextToken,
+  TAKE_NAME_BYTES,
+  type WireJob,
+} from "../../wire/queue-format.ts";
 import type { CallOptions } from "../entry-types.ts";
 import { UnavailableError } from "../errors.ts";
 import { errorFrom } from "../transport/retry-policy.ts";
@@ -30,10 +36,10 @@ export interface Exchanged {
 export class WorkerLink<T> {
   readonly #calls: QueueCalls<T>;
   readonly #onFailure: (error: Error) => void;
-  /** The token of a take whose jobs have not arrived. */
+  /** The latest token of a take whose jobs have not arrived. */
   #token: Uint8Array | null = null;
 
-  /** `onFailure` hears of the attempts that fail and are repeated. */
+  /** `onFailure` hears of outages, and of the attempts that fail and are repeated. */
   constructor(calls: QueueCalls<T>, onFailure: (error: Error) => void) {
     this.#calls = calls;
     this.#onFailure = onFailure;
@@ -48,12 +54,16 @@ export class WorkerLink<T> {
   async exchange(reports: readonly JobReport[], count: number): Promise<Exchanged> {
     const { leaseMs, attempts = DEFAULT_ATTEMPTS } = this.#calls;
     let sentCount = count > 0 && this.#token !== null ? 1 : 0;
-    if (count > 0) this.#token ??= newToken();
-    const token = count > 0 ? this.#token! : EMPTY_BYTES;
+    let token: Uint8Array = EMPTY_BYTES;
     let askedAt = 0;
     const { jobs, flags } = await this.#perform({}, "jobs", () => {
       askedAt = performance.now();
-      return { type: "workJobs", reports, count, token, isRepeated: sentCount++ > 0, leaseMs, attempts };
+      sentCount += 1;
+      if (count > 0) {
+        token = this.#token === null ? newToken() : nextToken(this.#token);
+        this.#token = token;
+      }
+      return { type: "workJobs", reports, count, token, leaseMs, attempts };
     });
     if (count > 0) this.#token = null;
     return { jobs, flags, token, askedAt, isRepeated: sentCount > 1 };
@@ -77,6 +87,9 @@ export class WorkerLink<T> {
     fields: () => QueueFields,
   ): Promise<ReplyOf<Type>> {
     const calls = this.#calls;
+    // A request that waits for a connection has no attempt that could fail.
+    const { outage } = calls.caller.nodes;
+    if (outage !== null) this.#onFailure(new UnavailableError(outage));
     let failure: Error | null = null;
     const send: Call["send"] = (channel, request, sink) =>
       channel.send(request, {
@@ -107,9 +120,9 @@ export class WorkerLink<T> {
   }
 }
 
-/** The time in front only keeps new entries together in the database. The rest is random. */
+/** The time in front only keeps new entries together in the database. The rest of the name is random. */
 function newToken(): Uint8Array {
-  const token = crypto.getRandomValues(new Uint8Array(LEASE_TOKEN_BYTES));
+  const token = crypto.getRandomValues(new Uint8Array(LEASE_TOKEN_BYTES)).fill(0, TAKE_NAME_BYTES);
   for (let at = TIME_BYTES - 1, rest = Date.now(); at >= 0; at--, rest = Math.floor(rest / 256)) token[at] = rest % 256;
   return token;
 }

@@ -18,7 +18,7 @@ import { exchange, finishInTransaction } from "../../modules/queues/ports/workin
 import { CommandType, type Once } from "../../record/command-format.ts";
 import { ENTRIES, placeKey, Stage, timeOfPlace, valueKey } from "../../record/job-format.ts";
 import { type ErrorResult, isError, OK } from "../../record/result.ts";
-import { type JobReport, LEASE_TOKEN_BYTES, type NewJob } from "../../wire/queue-format.ts";
+import { type JobReport, LEASE_TOKEN_BYTES, type NewJob, nextToken, TAKE_NAME_BYTES } from "../../wire/queue-format.ts";
 import { isUnknown } from "../checks/client-errors.ts";
 import { faultOfJob, type SeenJob, type SeenLease } from "../checks/job-history.ts";
 import { i64Bytes, ONCE_TRIES, reading, resolveWith, transact, writing } from "../requests.ts";
@@ -198,7 +198,7 @@ export class JobClients {
   /** Repeats the request until it is answered, as the typed client does. Returns the new leases. */
   *#exchange(queue: string, reported: readonly Report[], count: number): Task<SeenLease[]> {
     const { random, work } = this.#tasks;
-    const token = Uint8Array.from({ length: LEASE_TOKEN_BYTES }, () => random.below(256));
+    const first = Uint8Array.from({ length: LEASE_TOKEN_BYTES }, () => random.below(256)).fill(0, TAKE_NAME_BYTES);
     const reports = reported.map(([lease, outcome]): JobReport => {
       if (outcome !== "running") lease.outcome = outcome;
       const { taken, job } = lease;
@@ -206,8 +206,8 @@ export class JobClients {
       return { ...taken, outcome, token: lease.token, valueBytes: job.name.length, delayMs, error: EMPTY_BYTES };
     });
     const ends: number[] = [];
-    for (let isRepeated = false; ; isRepeated = true) {
-      const asked = { reports, count, token, isRepeated, leaseMs: LEASE_MS, attempts: ATTEMPTS };
+    for (let token: Uint8Array = first; ; token = nextToken(token)) {
+      const asked = { reports, count, token, leaseMs: LEASE_MS, attempts: ATTEMPTS };
       const answer = yield* this.#ask(queue, function* (jobs) {
         const askedMs = jobs.node.nowMs;
         ends.push(askedMs + LEASE_MS);
@@ -216,7 +216,7 @@ export class JobClients {
         return { ...exchanged, begunMs: Math.max(askedMs, jobs.node.nowMs) };
       });
       if (isError(answer)) continue;
-      const lateEnds = isRepeated ? [ends] : [];
+      const lateEnds = token === first ? [] : [ends];
       for (const [at, [lease, outcome]] of reported.entries()) {
         if (outcome !== "running") lease.isConfirmed = answer.flags[at]!;
         else if (answer.flags[at]) lease.ends = ends;
@@ -227,7 +227,7 @@ export class JobClients {
       return answer.jobs.flatMap((taken) => {
         const job = this.#jobs.get(text(taken.value ?? EMPTY_BYTES));
         if (job === undefined) this.#tasks.violations.push(`the job ${text(taken.id)} has lost its value`);
-        job?.leases.push({ ...held, job, taken, lateEnds: [...lateEnds] });
+        job?.leases.push({ ...held, job, taken, lateEnds: [] });
         return job?.leases.slice(-1) ?? [];
       });
     }

@@ -2,6 +2,7 @@
 import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import { bytes, connect, LeaseLostError, open, PermanentJobError, text } from "../../../src/embedded.ts";
 import { TypedQueue } from "../../../src/client/queues/typed-queue.ts";
+import { LEASE_TOKEN_BYTES, nextToken } from "../../../src/wire/queue-format.ts";
 import { longTest } from "../../scale.ts";
 import { until } from "../../until.ts";
 
@@ -24,6 +25,13 @@ const errorOf = (call) =>
   );
 const reaches = (queue, counts) => until(async () => Bun.deepEquals(await queue.counts(), { ...NONE, ...counts }), 2);
 const idsOf = async (queue, state, options) => (await Array.fromAsync(queue.list(state, options))).map(({ id }) => id);
+
+/** Sends a request of a worker. */
+function send(queue, fields) {
+  const calls = TypedQueue.callsOf(queue);
+  const call = calls.call("read", () => fields);
+  return calls.perform(call, {}, "jobs");
+}
 
 /** Starts a worker whose handlers wait until the test ends them. */
 function heldWorker(queue, options = {}) {
@@ -422,18 +430,37 @@ test("an error is cut to the room that valueBytesMax leaves", async () => {
 
 test("a repeated take gets the jobs of the first one, also while that is under way", async () => {
   const queue = network.queue("repeated take");
-  const [first] = await Promise.all([queue.add(1), queue.add(2)]);
-  const calls = TypedQueue.callsOf(queue);
-  const fields = { type: "workJobs", reports: [], count: 1, token: new Uint8Array(14), leaseMs: HOUR_MS, attempts: 1 };
-  const take = (isRepeated) =>
-    calls.perform(
-      calls.call("read", () => ({ ...fields, isRepeated })),
-      {},
-      "jobs",
-    );
-  const [, { jobs }] = await Promise.all([take(false), take(true)]);
+  const [first, second] = await Promise.all([queue.add(1), queue.add(2)]);
+  const take = (token) =>
+    send(queue, { type: "workJobs", reports: [], count: 1, token, leaseMs: HOUR_MS, attempts: 1 });
+  const tokens = [new Uint8Array(LEASE_TOKEN_BYTES)];
+  while (tokens.length <= 256) tokens.push(nextToken(tokens.at(-1)));
+  const [, { jobs }] = await Promise.all([take(tokens[0]), take(tokens[256])]);
   expect(jobs.map(({ id, attempt }) => [text.decode(id), attempt])).toEqual([[first, 1]]);
   expect(await queue.counts()).toEqual({ ...NONE, waiting: 1, running: 1 });
+  // An earlier repetition that arrives late leaves that job to its worker.
+  expect((await take(tokens[255])).jobs.map(({ id }) => text.decode(id))).toEqual([second]);
+});
+
+test("a delayed take and a repeated report do not remove a new job of the same id", async () => {
+  const queue = network.queue("delayed take", { leaseMs: HOUR_MS });
+  await queue.add("first", { id: "a" });
+  const calls = TypedQueue.callsOf(queue);
+  const request = calls.request.bind(calls);
+  const exchanges = [];
+  using _ = spyOn(calls, "request").mockImplementation((fields, deadlineMs) => {
+    if (fields.type === "workJobs" && exchanges.push(fields) === 1) throw new Error("the first take is held up");
+    return request(fields, deadlineMs);
+  });
+  {
+    await using worker = heldWorker(queue);
+    await worker.run(0);
+  }
+  expect(await queue.add("second", { id: "a" })).toBe("a");
+  await send(queue, exchanges[0]);
+  const report = exchanges.find(({ reports }) => reports[0]?.outcome === "done");
+  expect((await send(queue, report)).flags).toEqual([false]);
+  expect((await queue.get("a")).value).toBe("second");
 });
 
 test("a bucket for queues refuses eviction, a default expiry, a schema, an index and spreading", async () => {

@@ -39,7 +39,7 @@ export class LocalQueue {
   readonly #dealing = new SharedRun(() => this.#deal());
   /** The keys of the entries that workers are taking. */
   readonly #claimed = new Set<string>();
-  /** For the token of each take under way, the repetitions that wait for its end. */
+  /** For the name of each take under way, the repetitions that wait for its end. */
   readonly #takes = new Map<string, (() => void)[]>();
   /** The idle workers, the oldest first. */
   readonly #waiters = new Set<Done>();
@@ -83,15 +83,15 @@ export class LocalQueue {
     });
   }
 
-  /** Runs a take when no other one with its token is under way, so that a repetition sees the jobs of the first. */
-  *inTurn<Value>(token: string, take: Waiting<Value>): Waiting<Value> {
-    while (this.#takes.has(token)) yield (resume) => this.#takes.get(token)!.push(resume);
+  /** Runs a take when no other one of its name is under way, so that a repetition sees the jobs of the first. */
+  *inTurn<Value>(name: string, take: Waiting<Value>): Waiting<Value> {
+    while (this.#takes.has(name)) yield (resume) => this.#takes.get(name)!.push(resume);
     const repetitions: (() => void)[] = [];
-    this.#takes.set(token, repetitions);
+    this.#takes.set(name, repetitions);
     try {
       return yield* take;
     } finally {
-      this.#takes.delete(token);
+      this.#takes.delete(name);
       for (const resume of repetitions) resume();
     }
   }

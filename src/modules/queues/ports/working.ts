@@ -23,6 +23,7 @@ import {
   JOB_ID_BYTES_MAX,
   type JobReport,
   LEASE_TOKEN_BYTES,
+  TAKE_NAME_BYTES,
   type WireJob,
 } from "../../../wire/queue-format.ts";
 import { type FoundJob, firstFitting, jobsIn, type Move, type WriteOperation, writeOf } from "../node/job-steps.ts";
@@ -33,7 +34,6 @@ export interface Exchange {
   /** The most jobs to take. */
   readonly count: number;
   readonly token: Uint8Array;
-  readonly isRepeated: boolean;
   readonly leaseMs: number;
   /** For the jobs whose producers have named no number. */
   readonly attempts: number;
@@ -48,15 +48,17 @@ export interface Exchanged {
 export function* exchange(of: Jobs, asked: Exchange): Waiting<Exchanged> {
   const arrivedMs = of.node.nowMs;
   if (asked.count === 0) return yield* moveAll(of, asked, [], arrivedMs);
-  return yield* of.local.inTurn(leasePlace(asked.token), take(of, asked, arrivedMs));
+  return yield* of.local.inTurn(takePrefix(asked.token), take(of, asked, arrivedMs));
 }
 
 function* take(of: Jobs, asked: Exchange, arrivedMs: number): Waiting<Exchanged> {
   const count = clamped(asked.count);
-  if (asked.isRepeated) {
+  const isRepeated = asked.token.subarray(TAKE_NAME_BYTES).some((byte) => byte !== 0);
+  if (isRepeated) {
     // The reply to the first request may have been lost. Its jobs would otherwise lose an attempt without a run.
-    const prefix = entryKey(of.queue, leasePlace(asked.token));
-    const held = firstFitting(jobsIn(yield* of.local.scan({ prefix }, count)), of.node.transactionBytesMax);
+    const prefix = entryKey(of.queue, takePrefix(asked.token));
+    const before = entryKey(of.queue, leasePlace(asked.token));
+    const held = firstFitting(jobsIn(yield* of.local.scan({ prefix, before }, count)), of.node.transactionBytesMax);
     if (held.length > 0) return yield* moveAll(of, asked, held, arrivedMs);
   }
   return yield* of.local.withDueJobs(count, (due) => moveAll(of, asked, due, arrivedMs));
@@ -92,7 +94,7 @@ function* moveAll(of: Jobs, asked: Exchange, wanted: readonly FoundJob[], arrive
   const reported = asked.reports.map((report) => reportedMove(queue, report, nowMs, asked.leaseMs));
   const lease = wanted.length === 0 ? "" : leasePlace(asked.token);
   const entries = wanted.map(({ place, entry }): JobEntry => {
-    const attempt = place === lease ? entry.attempt : entry.attempt + 1;
+    const attempt = place[0] === Stage.running ? entry.attempt : entry.attempt + 1;
     const attempts = entry.attempts || asked.attempts;
     return { attempt, attempts, valueBytes: entry.valueBytes, leaseEndMs: nowMs + asked.leaseMs, error: "" };
   });
@@ -132,6 +134,11 @@ function reportedMove(queue: string, report: JobReport, nowMs: number, leaseMs: 
     default:
       return unreachable(outcome);
   }
+}
+
+/** The beginning that the places of a take and of its repetitions share. */
+function takePrefix(token: Uint8Array): string {
+  return leasePlace(token).slice(0, Stage.running.length + TAKE_NAME_BYTES);
 }
 
 function leasePlace(token: Uint8Array): string {
