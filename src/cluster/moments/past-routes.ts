@@ -19,7 +19,6 @@ import { isAbove, laterStamp, type Stamp, stampMs, stampOf, ZERO_STAMP } from ".
 import { type Done, errorResult, OK, type Result } from "../../record/result.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
-import { ConnectionOrdering } from "../api/operation.ts";
 import { type BucketPlace, liesIn } from "../../core/token-table.ts";
 import { awaited, run, runCatching, SharedRun, type Waiting } from "../../core/waiting.ts";
 import type { PastGuard } from "./moments.ts";
@@ -107,9 +106,8 @@ export class PastRoutes {
     this.#submit(shard, { type: "past", bucket, query }, done, account);
   }
 
-  #submit(shard: number, read: ReadRequest, done: Done, account = this.#node.memory.open("passing")): void {
-    // With an ordering of its own, the read waits neither for open writes nor for other reads.
-    const ordering = new ConnectionOrdering(this.#node.lanes.length, 0, account);
+  #submit(shard: number, read: ReadRequest, done: Done, account?: MemoryAccount): void {
+    const ordering = this.#dispatcher.loneOrdering(account);
     // A deposed leader that has the pin gives the same answer.
     if (read.type === "past" && "isPinned" in read.query && read.query.isPinned) ordering.readMode = "lease";
     this.#dispatcher.submit({ kind: "read", read }, shard, { bucket: null, ordering, waiter: waiterOf(done), tag: 0 });

@@ -5,7 +5,7 @@
  */
 import { isQuorum } from "../../core/bucket-kinds.ts";
 import { type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
-import { type KeepingAccount, type MemoryPool, UNCHARGED } from "../../core/memory-pool.ts";
+import { type KeepingAccount, type MemoryAccount, type MemoryPool, UNCHARGED } from "../../core/memory-pool.ts";
 import type { Random } from "../../core/random.ts";
 import { shardsOf, type TokenTable } from "../../core/token-table.ts";
 import { awaited, gather, runCatching, type Waiting } from "../../core/waiting.ts";
@@ -19,6 +19,7 @@ import {
   ALL_NEEDS_QUORUM_BUCKET,
   bucketOf,
   type CallType,
+  ConnectionOrdering,
   isAbandoned,
   keyOf,
   type Operation,
@@ -131,6 +132,14 @@ export class Dispatcher implements SystemAccess {
   #accountFor(work: Work, given: KeepingAccount | undefined): KeepingAccount {
     if (work.kind !== "read") return given ?? UNCHARGED;
     return work.read.bucket === SYSTEM_BUCKET ? UNCHARGED : (given ?? this.#node.memory.open("passing"));
+  }
+
+  /**
+   * An ordering for one read, which then sees all acknowledged writes, and waits neither for open writes nor for other
+   * reads. A read without an ordering waits for every write that the leader has admitted.
+   */
+  loneOrdering(account: MemoryAccount = this.#node.memory.open("passing")): ConnectionOrdering {
+    return new ConnectionOrdering(this.#node.lanes.length, 0, account);
   }
 
   /** Submits work of the node itself. */

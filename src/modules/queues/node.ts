@@ -83,7 +83,7 @@ export class NodeQueues implements NodePart {
 
   *#readCounts(bucket: BucketRef, queue: string | null): Waiting<QueueReport> {
     const read = { type: "queues", bucket: bucket.id, queue: queue === null ? null : bytesOfString(queue) } as const;
-    const origin = { bucket, ordering: null };
+    const origin = { bucket, ordering: this.#host.dispatcher.loneOrdering() };
     const decoded = (result: Result) =>
       result.kind === "bytes"
         ? decodeWhole(QUEUE_REPORT, new Uint8Array(result.bytes))

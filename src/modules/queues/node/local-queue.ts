@@ -26,6 +26,12 @@ const WAKE_PAUSE_MS = 5;
 /** The most jobs that one scan deals out. */
 const DEALT_MAX = 1024;
 
+interface ScanOptions {
+  readonly account?: MemoryAccount;
+  /** The scan also sees the writes that the leader has only admitted. That costs the wait for a sync. */
+  readonly awaitsWrites?: boolean;
+}
+
 interface Demand {
   readonly count: number;
   jobs: readonly FoundJob[];
@@ -67,13 +73,13 @@ export class LocalQueue {
     this.#isKnownToLeader = true;
   }
 
-  *scan(span: KeySpan, entriesMax: number, account?: MemoryAccount): Waiting<Page> {
+  *scan(span: KeySpan, entriesMax: number, { account, awaitsWrites }: ScanOptions = {}): Waiting<Page> {
     const { bucket } = this;
     const { dispatcher } = this.#host;
     const scan = scanOf(span, entriesMax);
     return yield* inOneLayout(bucket, function* () {
       const work = { kind: "read", read: { type: "scan", bucket: bucket.id, asOf: null, ...scan } } as const;
-      const origin = { bucket, ordering: null, account };
+      const origin = { bucket, ordering: awaitsWrites === true ? null : dispatcher.loneOrdering(account), account };
       return orThrow(
         yield* resultOf(
           (waiter, tag) => dispatcher.submit(work, bucket.shard ?? 0, { ...origin, waiter, tag }),

@@ -101,7 +101,7 @@ export class Jobs {
   *list(state: JobState, cursor: Uint8Array | null, count: number): Waiting<JobPage> {
     const span = this.#spanOf(state);
     const after = cursor === null ? (span.after ?? null) : byteString(cursor);
-    const page = yield* this.local.scan({ ...span, after }, clamped(count), this.#ordering.account);
+    const page = yield* this.local.scan({ ...span, after }, clamped(count), { account: this.#ordering.account });
     const found = firstFitting(jobsIn(page), this.node.transactionBytesMax);
     const values = yield* runAll(found.map(({ id }) => this.#read(valueKey(this.queue, id))));
     const isLast = !page.isCut && found.length === page.rows.length;

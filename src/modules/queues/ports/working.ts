@@ -58,7 +58,8 @@ function* take(of: Jobs, asked: Exchange, arrivedMs: number): Waiting<Exchanged>
     // The reply to the first request may have been lost. Its jobs would otherwise lose an attempt without a run.
     const prefix = entryKey(of.queue, takePrefix(asked.token));
     const before = entryKey(of.queue, leasePlace(asked.token));
-    const held = firstFitting(jobsIn(yield* of.local.scan({ prefix, before }, count)), of.node.transactionBytesMax);
+    const page = yield* of.local.scan({ prefix, before }, count, { awaitsWrites: true });
+    const held = firstFitting(jobsIn(page), of.node.transactionBytesMax);
     if (held.length > 0) return yield* moveAll(of, asked, held, arrivedMs);
   }
   return yield* of.local.withDueJobs(count, (due) => moveAll(of, asked, due, arrivedMs));
