@@ -133,7 +133,7 @@ longTest("looking needs the right to read the whole bucket, and a change also th
   for (const [name, grant, looks, changes] of [
     ["reader", { rights: ["read"] }, 200, 403],
     ["writer", { rights: ["write"] }, 403, 403],
-    ["partial", { rights: ["read", "write"], prefix: "e" }, 403, 403],
+    ["partial", { rights: ["read", "write"], prefix: "x" }, 403, 403],
     ["both", { rights: ["read", "write"] }, 200, 404],
   ]) {
     await as("root")("POST /v1/users", { name, password: "long-enough", grants: [{ bucket: "jobs", ...grant }] });
@@ -158,6 +158,7 @@ test("a scrape leaves out a count that is late, and the next one joins that coun
   });
   for (const metrics of await Promise.all([node.metrics(), node.metrics()])) {
     expect([metrics.includes("queue_jobs"), metrics.includes("raft_term")]).toEqual([false, true]);
+    expect(total(metrics, "queues_unreported")).toBe(1);
   }
   expect(held.length).toBe(1);
   slowed.mockRestore();

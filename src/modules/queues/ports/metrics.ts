@@ -57,7 +57,8 @@ export class QueueMetrics implements ModuleMetrics {
       }),
     );
     const reported = chosen.map((queue, at) => ({ ...queue, oldestDueMs: ages[at] }));
-    return queueFamilies(reported, all.length - chosen.length);
+    const lateCount = counts.filter((ofBucket) => ofBucket === undefined).length;
+    return queueFamilies(reported, all.length - chosen.length + lateCount);
   }
 
   /** The oldest buckets for queues that this node leads, and whose figures the user may know. */
@@ -116,6 +117,6 @@ export function queueFamilies(queues: readonly ReportedQueue[], unreportedCount:
   return [
     { name: "envelopedb_queue_jobs", help: "Jobs of a queue whose shard this node leads.", samples: jobs },
     { name: "envelopedb_queue_oldest_due_seconds", help: "How long the first waiting job of a queue has been due; 0 if none waits.", samples: ages },
-    { name: "envelopedb_queues_unreported", help: `Counted queues beyond the limit of ${REPORTED_QUEUES_MAX} in a scrape.`, samples: [[{}, unreportedCount]] },
+    { name: "envelopedb_queues_unreported", help: `Queues beyond the limit of ${REPORTED_QUEUES_MAX} in a scrape, plus one for each bucket whose counts are missing.`, samples: [[{}, unreportedCount]] },
   ];
 }
