@@ -4,15 +4,16 @@
  *   key                            value
  *   "v" queue 0x00 id              the program's value, which never changes
  *   "p" queue 0x00 id              the job's place
- *   "e" queue 0x00 place id        its entry: u32 attempt, u32 attempts, u32 bytes of the value, u48 end of the lease,
+ *   "x" queue 0x00 place id        its entry: u32 attempt, u32 attempts, u32 bytes of the value, u48 end of the lease,
  *                                  and the last error in UTF-8
  *
  *   place    u8 stage, 14 bytes    1 waiting   u48 due time, u64 order among the jobs of that time
  *                                  2 running   the token of the lease
  *                                  3 failed    u48 time of the failure, u64 zero
  *
- * Numbers are big-endian, so the entries of a stage are in the order of their times. A lease is valid while its entry
- * exists. A renewal rewrites only that entry, so it does not disturb a transaction that has read the place.
+ * The key "p" decides where a job is, and the entries are the index by which workers find it. They sort last, so a load
+ * in key order shows the workers only whole jobs. Numbers are big-endian, so the entries of a stage are in the order of
+ * their times. A renewal rewrites only the entry, so it does not disturb a transaction that has read the place.
  *
  * A client with the right to write may put any bytes under these keys, so the decoders accept everything. Queues, ids,
  * places and keys are strings with one character for each byte. Any thread.
@@ -22,7 +23,7 @@ export const Stage = { waiting: "\x01", running: "\x02", failed: "\x03" } as con
 export type Stage = (typeof Stage)[keyof typeof Stage];
 
 /** The first byte of all entries, and of no other key. */
-export const ENTRIES = "e";
+export const ENTRIES = "x";
 export const PLACE_BYTES = 15;
 export const ENTRY_HEAD_BYTES = 18;
 /** The latest time that a place can hold. */
@@ -70,6 +71,10 @@ export function placeKey(queue: string, id: string): string {
 /** With a part of a place and no id, this is the prefix of the entries in it. */
 export function entryKey(queue: string, place: string, id = ""): string {
   return `${ENTRIES}${queue}${END_OF_QUEUE}${place}${id}`;
+}
+
+export function isEntryKey(bytes: Uint8Array, start = 0): boolean {
+  return bytes[start] === ENTRIES.charCodeAt(0);
 }
 
 /** The queue and the id in the key of a value or a place. */

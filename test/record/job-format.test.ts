@@ -45,7 +45,7 @@ test("the bytes are those that releases have stored", () => {
   expect([valueKey("q", "i"), placeKey("q", "i"), entryKey("q", place, "i"), entry].map(hex)).toEqual([
     "76710069",
     "70710069",
-    "657100" + "01" + "010203040506" + "001a0b0c0d0e0f10" + "69",
+    "787100" + "01" + "010203040506" + "001a0b0c0d0e0f10" + "69",
     "00000001" + "00000002" + "00000003" + "000000000004" + "65",
   ]);
   expect(encodeJobMove({ from: "f", to: "tt", entry: "eee", expected: "x" })).toBe("\x01\x02\x00\x03ftteeex");

@@ -3,19 +3,20 @@
  * is changed before every needed file has been checked. Then, for each bucket: empty it, load it, apply its settings,
  * and build its indexes. Libraries of functions and users come last.
  */
-import { isQuorum, kindName } from "../../core/bucket-kinds.ts";
+import { isForQueues, isQuorum, kindName } from "../../core/bucket-kinds.ts";
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { settingsWhere } from "../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { ProgressLine } from "../progress.ts";
-import { shownKey } from "../export/key-entry.ts";
+import { type KeyWrite, shownKey } from "../export/key-entry.ts";
 import { KeyLink } from "../load/key-link.ts";
 import { Rounds } from "../load/rounds.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { LIBRARIES_KEY } from "../../record/system/library-format.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { SAVED_HEAD_BYTES } from "../../record/ledger/ledger-format.ts";
+import { isEntryKey } from "../../record/job-format.ts";
 import { joinRows } from "../../tools/backup/parts.ts";
 import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
 import { checkInterrupt } from "../../env/retries.ts";
@@ -248,22 +249,42 @@ async function makeEmpty(links: Links, bucket: SavedBucket, mayHaveKeys: boolean
   await moveForIndexes(links.link, bucket);
 }
 
-/** The pages of collections follow when all heads are final. */
-async function load(run: Run, point: RestorePoint, { name: bucket, id }: SavedBucket): Promise<void> {
+/** One walk over the saved writes of a bucket or of its pages. */
+interface Pass {
+  readonly space: number;
+  readonly takes: (row: Row) => boolean;
+  readonly writeOf: (row: Row) => KeyWrite | null;
+}
+
+/**
+ * The pages of collections follow when all heads are final. A worker may take a job as soon as it has an entry, so the
+ * entries follow when all other keys of the jobs are final.
+ */
+function passesOf({ id, profile }: SavedBucket): readonly Pass[] {
+  const { ofKey, ofPage } = new RestoredRows();
+  const filters: Pass["takes"][] = isForQueues(profile)
+    ? [({ key }) => !isEntryKey(key), ({ key }) => isEntryKey(key)]
+    : [() => true];
+  const ofKeys = filters.map((takes) => ({ space: id, takes, writeOf: ofKey }));
+  return [...ofKeys, { space: pageSpaceOf(id), takes: () => true, writeOf: ofPage }];
+}
+
+async function load(run: Run, point: RestorePoint, saved: SavedBucket): Promise<void> {
+  const bucket = saved.name;
   const refusals: string[] = [];
   await using link = new KeyLink({ ...run.task, ...DEFAULT_TIMES, targets: run.link.targets, bucket });
   const rounds = new Rounds(WINDOW, link.write);
-  const restored = new RestoredRows();
-  for (const arePages of [false, true]) {
-    for await (const rows of point.writes(arePages ? pageSpaceOf(id) : id)) {
-      for (const write of rows.map(arePages ? restored.ofPage : restored.ofKey)) {
+  for (const { space, takes, writeOf } of passesOf(saved)) {
+    for await (const all of point.writes(space)) {
+      const rows = all.filter(takes);
+      for (const write of rows.map(writeOf)) {
         if (write === null) continue;
         if (!rounds.hasRoom) await rounds.room();
         rounds.push(write, (problem) => {
           if (problem !== null) refusals.push(`bucket ${bucket} refuses ${shownKey(write.key)}: ${problem}`);
         });
       }
-      run.count(rows, arePages);
+      run.count(rows, isPageSpace(space));
       if (refusals.length > 0) break;
     }
     await rounds.drained();

@@ -5,7 +5,7 @@
 import { QUEUES_FEATURE } from "../../core/bucket-settings.ts";
 import { byteString, bytesOfString } from "../../core/bytes/bytes.ts";
 import { type ByteRange, CommandType, MODIFIER_GET, rangeOf } from "../../record/command-format.ts";
-import { decodeJobMove, entryKey, jobName, placeKey } from "../../record/job-format.ts";
+import { decodeJobMove, entryKey, jobName, PLACE_BYTES, placeKey } from "../../record/job-format.ts";
 import { NIL, OK, type Result } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
 import { type KeyRoles, NEVER, type WriteRow } from "../command.ts";
@@ -34,9 +34,12 @@ function moveJob(context: SeveralKeysContext): Result {
   const { queue, id } = jobName(key);
   const { from, to, entry, expected } = decodeJobMove(byteString(bytes, valueStart, valueEnd));
   const fromKey = entryKey(queue, from, id);
-  const found = context.versionOf(fromKey);
-  if (found === null) return NIL;
-  if (expected !== "" && found.collection === null && byteString(context.presentValue()) !== expected) return NIL;
+  if (stringAt(context, placeKey(queue, id))?.slice(0, PLACE_BYTES) !== from) {
+    // A restore can leave an outdated entry, which would block the head of its queue.
+    if (context.versionOf(fromKey) !== null) context.putAt(fromKey, null);
+    return NIL;
+  }
+  if (expected !== "" && (stringAt(context, fromKey) ?? expected) !== expected) return NIL;
   const hasValue = (modifiers & MODIFIER_GET) !== 0 && context.versionOf(key)?.collection === null;
   const result: Result = hasValue ? { kind: "bytes", bytes: context.presentValue() } : OK;
   if (to !== from) {
@@ -46,4 +49,9 @@ function moveJob(context: SeveralKeysContext): Result {
   if (to === "") context.remove();
   else context.putAt(entryKey(queue, to, id), bytesOfString(entry));
   return result;
+}
+
+/** Null if the key is absent or a collection. */
+function stringAt(context: SeveralKeysContext, key: string): string | null {
+  return context.versionOf(key)?.collection === null ? byteString(context.presentValue()) : null;
 }

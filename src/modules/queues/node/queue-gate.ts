@@ -12,8 +12,8 @@ import { type ByteRange, bytesIn, CommandType } from "../../../record/command-fo
 import {
   decodeJobEntry,
   decodeJobMove,
-  ENTRIES,
   entryName,
+  isEntryKey,
   jobName,
   Stage,
   timeOfPlace,
@@ -21,7 +21,6 @@ import {
 import { decodeLock } from "../../../record/system/commit-format.ts";
 import { LedQueue } from "./led-queue.ts";
 
-const ENTRY_BYTE = ENTRIES.charCodeAt(0);
 /**
  * After an outage, all leases may have ended. So the first worker that returns does not have them taken back at once:
  * the others get this time to report the jobs that they have finished meanwhile.
@@ -56,14 +55,14 @@ export class QueueGate implements Gate {
     if (write.type === CommandType.lockPart) {
       // A lock has no values. A two-phase commit only adds and finishes jobs, and their keys tell enough.
       for (const { bucket, key, addedBytes } of decodeLock(bytesIn(write.value)).keys)
-        if (addedBytes > 0 && key[0] === ENTRY_BYTE) this.#notePut(bucket, byteString(key), "");
+        if (addedBytes > 0 && isEntryKey(key)) this.#notePut(bucket, byteString(key), "");
       return null;
     }
     for (const { type, key, value } of plainCommands(write)) {
       if (type === CommandType.moveJob) {
         const { to, entry } = decodeJobMove(stringIn(value));
         if (to !== "") this.#note(write.bucket, jobName(stringIn(key)).queue, to, entry);
-      } else if (type !== CommandType.delete && key.bytes[key.start] === ENTRY_BYTE)
+      } else if (type !== CommandType.delete && isEntryKey(key.bytes, key.start))
         this.#notePut(write.bucket, stringIn(key), stringIn(value));
     }
     return null;

@@ -118,10 +118,10 @@ export class Jobs {
    */
   *change(id: string, change: "retry" | "remove" | "removeFailed", once?: Once): Waiting<boolean> {
     const { queue } = this;
-    const job = yield* this.find(id);
+    const place = yield* this.#placeOf(id);
+    const job = change === "retry" ? yield* this.find(id) : null;
     const isConcerned = (place: string | null): boolean =>
       place !== null && (change === "remove" || place[0] === Stage.failed);
-    const place = job && byteString(job.place);
     const entry = {
       attempt: 0,
       attempts: job?.attempts ?? 0,

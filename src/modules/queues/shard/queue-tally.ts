@@ -11,7 +11,15 @@ import { byteString, bytesOfString } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { stampMilliseconds } from "../../../core/stamp.ts";
 import type { NewVersion } from "../../../engine/memtable/new-version.ts";
-import { ENTRIES, entryKey, entryName, Stage, timedPlace, timeOfPlace } from "../../../record/job-format.ts";
+import {
+  ENTRIES,
+  entryKey,
+  entryName,
+  isEntryKey,
+  Stage,
+  timedPlace,
+  timeOfPlace,
+} from "../../../record/job-format.ts";
 import { VersionKind } from "../../../record/version.ts";
 import type { StepTimer } from "../../../shard/store/step-timer.ts";
 import type { VersionStore } from "../../../shard/store/version-store.ts";
@@ -20,7 +28,6 @@ import type { WriteObserver } from "../../../shard/store/write-observer.ts";
 export const COUNTED_QUEUES_MAX = 10_000;
 /** A report visits at most so many keys, removed ones included. That takes a few milliseconds. */
 const VISITS_MAX = 16_384;
-const ENTRY_BYTE = ENTRIES.charCodeAt(0);
 const COUNTING: QueueReport = { isCounted: false, queues: [] };
 
 interface Tally {
@@ -54,7 +61,7 @@ export class QueueTally implements WriteObserver {
   }
 
   willWrite({ bucket, keyBytes, keyStart, keyEnd, keyHash }: NewVersion): void {
-    if (keyBytes[keyStart] !== ENTRY_BYTE) return;
+    if (!isEntryKey(keyBytes, keyStart)) return;
     const store = this.#store;
     try {
       this.#wasPresent =
@@ -67,7 +74,7 @@ export class QueueTally implements WriteObserver {
   }
 
   written({ keyBytes, keyStart, keyEnd, kind, stampHigh, stampLow }: NewVersion): void {
-    if (keyBytes[keyStart] !== ENTRY_BYTE) return;
+    if (!isEntryKey(keyBytes, keyStart)) return;
     const change = Number(kind !== VersionKind.tombstone) - Number(this.#wasPresent);
     const key = byteString(keyBytes, keyStart, keyEnd);
     if (change !== 0 && (this.#uncounted === null || key < this.#uncounted))
