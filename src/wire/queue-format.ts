@@ -27,6 +27,8 @@ export const JOB_ERROR_BYTES_MAX = 1024;
 export const ADDS_MAX = 32;
 /** The most jobs that one request takes, reports or lists. */
 export const JOBS_MAX = 256;
+/** The most bytes of several values in one reply. */
+export const JOBS_BYTES_MAX = 1024 * 1024;
 /**
  * The token of a lease: 12 bytes that name a take, and a big-endian u16 that counts its repetitions. Each request has
  * its own token, so a delayed one cannot put a job under a token that the worker uses in its reports.
@@ -89,7 +91,8 @@ export const QUEUE_REQUESTS = {
   addJobs: [86, { ...QUEUE, once, transaction: orNil(count), attempts: count32, jobs: listOf(newJob, ADDS_MAX) }],
   /**
    * `jobs` with at most `count` due jobs, now held under `token`, and a flag for each report that is true if its lease
-   * was held. If earlier requests of the same take hold jobs, it takes those instead.
+   * was held. The values have at most `bytesMax` together, unless there is only one. If earlier requests of the same
+   * take hold jobs, it takes those instead, and makes the ones due again that do not fit.
    */
   workJobs: [
     87,
@@ -97,6 +100,7 @@ export const QUEUE_REQUESTS = {
       ...QUEUE,
       reports: listOf(report, JOBS_MAX),
       count: count32,
+      bytesMax: count32,
       token: bytes,
       leaseMs: count32,
       attempts: count32,

@@ -168,7 +168,7 @@ export function requestExamples(shape: Pick<Shape, "bucket" | "keys" | "since">)
   const token = new Uint8Array(LEASE_TOKEN_BYTES);
   const job = { id: utf8("copy"), isIdChosen: true, atMs: null, delayMs: 0, order: 1, value: LONG };
   const addJob = one("addJobs", { ...queue, once: null, transaction: null, attempts: 1, jobs: [job] });
-  const takeJobs = { reports: [], count: JOBS_MAX, token, leaseMs: 600_000, attempts: 1 };
+  const takeJobs = { reports: [], count: JOBS_MAX, bytesMax: 2 ** 31, token, leaseMs: 600_000, attempts: 1 };
   return {
     control: [
       ...(["ping", "topology", "status", "listBuckets", "trust", "listIndexes"] as const).map((type) => one(type)),

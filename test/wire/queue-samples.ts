@@ -23,6 +23,7 @@ export const QUEUE_REQUESTS: readonly BinaryRequest[] = [
     ...IN_QUEUE,
     reports: [{ outcome: "repeated", ...RUN, token, valueBytes: 5, place: EMPTY_BYTES, delayMs: 2000, error }],
     count: 20,
+    bytesMax: 32_768,
     token,
     leaseMs: 30_000,
     attempts: 5,

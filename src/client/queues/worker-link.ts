@@ -5,6 +5,7 @@
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import {
+  JOBS_BYTES_MAX,
   type JobReport,
   LEASE_TOKEN_BYTES,
   nextToken,
@@ -21,6 +22,10 @@ const DEFAULT_ATTEMPTS = 5;
 /** An idle worker renews its wait after this time. */
 const WAIT_MS = 60_000;
 const TIME_BYTES = 6;
+/** The limit for the values of a take while the speed of the link is unknown. */
+const TAKE_BYTES_MIN = 32 * 1024;
+/** A reply should need at most this share of the lease and of the timeout, because renewals wait behind it. */
+const TAKE_TIME_SHARE = 1 / 8;
 
 export interface Exchanged {
   readonly jobs: readonly WireJob[];
@@ -38,6 +43,8 @@ export class WorkerLink<T> {
   readonly #onFailure: (error: Error) => void;
   /** The latest token of a take whose jobs have not arrived. */
   #token: Uint8Array | null = null;
+  /** The limit for the values of the next take. */
+  #bytesMax = TAKE_BYTES_MIN;
 
   /** `onFailure` hears of outages, and of the attempts that fail and are repeated. */
   constructor(calls: QueueCalls<T>, onFailure: (error: Error) => void) {
@@ -56,6 +63,9 @@ export class WorkerLink<T> {
     let sentCount = count > 0 && this.#token !== null ? 1 : 0;
     let token: Uint8Array = EMPTY_BYTES;
     let askedAt = 0;
+    const bytesMax = this.#bytesMax;
+    // If this take fails, its reply may have been too long for the link.
+    if (count > 0) this.#bytesMax = TAKE_BYTES_MIN;
     const { jobs, flags } = await this.#perform({}, "jobs", () => {
       askedAt = performance.now();
       sentCount += 1;
@@ -63,9 +73,12 @@ export class WorkerLink<T> {
         token = this.#token === null ? newToken() : nextToken(this.#token);
         this.#token = token;
       }
-      return { type: "workJobs", reports, count, token, leaseMs, attempts };
+      return { type: "workJobs", reports, count, bytesMax, token, leaseMs, attempts };
     });
-    if (count > 0) this.#token = null;
+    if (count > 0) {
+      this.#token = null;
+      this.#bytesMax = this.#bytesInTime(jobs, performance.now() - askedAt);
+    }
     return { jobs, flags, token, askedAt, isRepeated: sentCount > 1 };
   }
 
@@ -79,6 +92,14 @@ export class WorkerLink<T> {
     const timeoutMs = WAIT_MS + this.#calls.caller.settings.timeoutMs;
     const fields = { type: "awaitJobs", waitMs: WAIT_MS } as const;
     for (let isDue = false; !isDue; ) isDue = (await this.#perform({ timeoutMs, signal }, "flag", () => fields)).value;
+  }
+
+  /** The bytes that a take can carry in time, if these jobs have needed `tookMs`. */
+  #bytesInTime(jobs: readonly WireJob[], tookMs: number): number {
+    const { leaseMs, caller } = this.#calls;
+    const bytesPerMs = jobs.reduce((sum, { value }) => sum + (value?.length ?? 0), 0) / Math.max(1, tookMs);
+    const byteCount = Math.floor(bytesPerMs * TAKE_TIME_SHARE * Math.min(leaseMs, caller.settings.timeoutMs));
+    return Math.max(TAKE_BYTES_MIN, Math.min(byteCount, JOBS_BYTES_MAX));
   }
 
   #perform<Type extends BinaryReply["type"]>(

@@ -18,7 +18,14 @@ import { exchange, finishInTransaction } from "../../modules/queues/ports/workin
 import { CommandType, type Once } from "../../record/command-format.ts";
 import { ENTRIES, placeKey, Stage, timeOfPlace, valueKey } from "../../record/job-format.ts";
 import { type ErrorResult, isError, OK } from "../../record/result.ts";
-import { type JobReport, LEASE_TOKEN_BYTES, type NewJob, nextToken, TAKE_NAME_BYTES } from "../../wire/queue-format.ts";
+import {
+  JOBS_BYTES_MAX,
+  type JobReport,
+  LEASE_TOKEN_BYTES,
+  type NewJob,
+  nextToken,
+  TAKE_NAME_BYTES,
+} from "../../wire/queue-format.ts";
 import { isUnknown } from "../checks/client-errors.ts";
 import { faultOfJob, type SeenJob, type SeenLease } from "../checks/job-history.ts";
 import { i64Bytes, ONCE_TRIES, reading, resolveWith, transact, writing } from "../requests.ts";
@@ -207,7 +214,8 @@ export class JobClients {
     });
     const ends: number[] = [];
     for (let token: Uint8Array = first; ; token = nextToken(token)) {
-      const asked = { reports, count, token, leaseMs: LEASE_MS, attempts: ATTEMPTS };
+      const bytesMax = random.chance(0.2) ? 0 : JOBS_BYTES_MAX;
+      const asked = { reports, count, bytesMax, token, leaseMs: LEASE_MS, attempts: ATTEMPTS };
       const answer = yield* this.#ask(queue, function* (jobs) {
         const askedMs = jobs.node.nowMs;
         ends.push(askedMs + LEASE_MS);

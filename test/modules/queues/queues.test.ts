@@ -432,7 +432,7 @@ test("a repeated take gets the jobs of the first one, also while that is under w
   const queue = network.queue("repeated take");
   const [first, second] = await Promise.all([queue.add(1), queue.add(2)]);
   const take = (token) =>
-    send(queue, { type: "workJobs", reports: [], count: 1, token, leaseMs: HOUR_MS, attempts: 1 });
+    send(queue, { type: "workJobs", reports: [], count: 1, bytesMax: 0, token, leaseMs: HOUR_MS, attempts: 1 });
   const tokens = [new Uint8Array(LEASE_TOKEN_BYTES)];
   while (tokens.length <= 256) tokens.push(nextToken(tokens.at(-1)));
   const [, { jobs }] = await Promise.all([take(tokens[0]), take(tokens[256])]);

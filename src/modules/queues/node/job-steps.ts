@@ -20,8 +20,8 @@ import {
 } from "../../../record/job-format.ts";
 import { type ErrorResult, NO_ENTRIES, type Result } from "../../../record/result.ts";
 import { TRANSACTION_OPERATIONS_MAX, type TransactionOperation } from "../../../record/transaction-format.ts";
+import { JOBS_BYTES_MAX } from "../../../wire/queue-format.ts";
 
-const PAGE_BYTES_MAX = 1024 * 1024;
 /** A job has three keys, and a move writes at most three. */
 const KEYS_OF_JOB = 3;
 
@@ -67,7 +67,7 @@ export function scanOf({ prefix, after, before, isReverse = false }: KeySpan, en
     isReverse,
     keysOnly: false,
     entriesMax,
-    bytesMax: PAGE_BYTES_MAX,
+    bytesMax: JOBS_BYTES_MAX,
   };
 }
 
@@ -92,7 +92,7 @@ export function firstFitting(jobs: readonly FoundJob[], bytesMax: number): reado
   let byteCount = 0;
   const end = jobs.findIndex(({ entry }, at) => {
     byteCount += entry.valueBytes;
-    return at > 0 && byteCount > Math.min(bytesMax, PAGE_BYTES_MAX);
+    return at > 0 && byteCount > Math.min(bytesMax, JOBS_BYTES_MAX);
   });
   return end < 0 ? jobs : jobs.slice(0, end);
 }

@@ -32,8 +32,13 @@ interface ScanOptions {
   readonly awaitsWrites?: boolean;
 }
 
-interface Demand {
+/** The most jobs of a take, and the most bytes of their values. */
+interface TakeLimits {
   readonly count: number;
+  readonly bytesMax: number;
+}
+
+interface Demand extends TakeLimits {
   jobs: readonly FoundJob[];
 }
 
@@ -102,9 +107,12 @@ export class LocalQueue {
     }
   }
 
-  /** Runs `take` on at most `count` due jobs, which no other worker of this node gets meanwhile. Use it `inTurn`. */
-  *withDueJobs<Value>(count: number, take: (jobs: readonly FoundJob[]) => Waiting<Value>): Waiting<Value> {
-    const demand: Demand = { count, jobs: [] };
+  /** Runs `take` on the next due jobs, which no other worker of this node gets meanwhile. Use it `inTurn`. */
+  *withDueJobs<Value>(
+    { count, bytesMax }: TakeLimits,
+    take: (jobs: readonly FoundJob[]) => Waiting<Value>,
+  ): Waiting<Value> {
+    const demand: Demand = { count, bytesMax, jobs: [] };
     this.#demands.push(demand);
     try {
       yield* this.#dealing.join();
@@ -133,7 +141,7 @@ export class LocalQueue {
     const jobs = jobsIn({ ...page, rows: page.rows.filter(([key]) => !claimed.has(key)) });
     let dealtCount = 0;
     for (const demand of demands) {
-      demand.jobs = firstFitting(jobs.slice(dealtCount, dealtCount + demand.count), node.commonValueBytesMax);
+      demand.jobs = firstFitting(jobs.slice(dealtCount, dealtCount + demand.count), demand.bytesMax);
       dealtCount += demand.jobs.length;
       for (const { key } of demand.jobs) this.#claimed.add(key);
     }

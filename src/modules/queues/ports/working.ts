@@ -21,6 +21,7 @@ import {
 import {
   JOB_ERROR_BYTES_MAX,
   JOB_ID_BYTES_MAX,
+  JOBS_MAX,
   type JobReport,
   LEASE_TOKEN_BYTES,
   TAKE_NAME_BYTES,
@@ -31,8 +32,9 @@ import { clamped, type Jobs } from "./jobs.ts";
 
 export interface Exchange {
   readonly reports: readonly JobReport[];
-  /** The most jobs to take. */
+  /** The most jobs to take, and the most bytes of their values. */
   readonly count: number;
+  readonly bytesMax: number;
   readonly token: Uint8Array;
   readonly leaseMs: number;
   /** For the jobs whose producers have named no number. */
@@ -53,16 +55,23 @@ export function* exchange(of: Jobs, asked: Exchange): Waiting<Exchanged> {
 
 function* take(of: Jobs, asked: Exchange, arrivedMs: number): Waiting<Exchanged> {
   const count = clamped(asked.count);
+  const bytesMax = Math.min(asked.bytesMax, of.node.transactionBytesMax);
   const isRepeated = asked.token.subarray(TAKE_NAME_BYTES).some((byte) => byte !== 0);
   if (isRepeated) {
     // The reply to the first request may have been lost. Its jobs would otherwise lose an attempt without a run.
     const prefix = entryKey(of.queue, takePrefix(asked.token));
     const before = entryKey(of.queue, leasePlace(asked.token));
-    const page = yield* of.local.scan({ prefix, before }, count, { awaitsWrites: true });
-    const held = firstFitting(jobsIn(page), of.node.transactionBytesMax);
-    if (held.length > 0) return yield* moveAll(of, asked, held, arrivedMs);
+    const held = jobsIn(yield* of.local.scan({ prefix, before }, JOBS_MAX, { awaitsWrites: true }));
+    const kept = firstFitting(held.slice(0, count), bytesMax);
+    const due = timedPlace(Stage.waiting, arrivedMs);
+    yield* of.move(
+      held
+        .slice(kept.length)
+        .map(({ queue, id, place, entry }) => ({ queue, id, from: place, to: returned(entry, due) })),
+    );
+    if (kept.length > 0) return yield* moveAll(of, asked, kept, arrivedMs);
   }
-  return yield* of.local.withDueJobs(count, (due) => moveAll(of, asked, due, arrivedMs));
+  return yield* of.local.withDueJobs({ count, bytesMax }, (due) => moveAll(of, asked, due, arrivedMs));
 }
 
 /**
@@ -130,11 +139,16 @@ function reportedMove(queue: string, report: JobReport, nowMs: number, leaseMs: 
       const former = byteString(report.place);
       const isWaiting = former.length === PLACE_BYTES && former[0] === Stage.waiting;
       const place = isWaiting ? former : timedPlace(Stage.waiting, nowMs);
-      return { ...move, to: { place, entry: { ...entry, attempt: Math.max(0, attempt - 1) } } };
+      return { ...move, to: returned(entry, place) };
     }
     default:
       return unreachable(outcome);
   }
+}
+
+/** A job that has not run gets its attempt back. */
+function returned(entry: JobEntry, place: string): Move["to"] {
+  return { place, entry: { ...entry, attempt: Math.max(0, entry.attempt - 1), leaseEndMs: 0 } };
 }
 
 /** The beginning that the places of a take and of its repetitions share. */
