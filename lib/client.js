@@ -3002,6 +3002,15 @@ var init_find_request_format = __esm(() => {
 });
 
 // src/wire/queue-format.ts
+function nextToken(token) {
+  const next = token.slice();
+  for (let at = next.length - 1;at >= 0; at--) {
+    next[at] = next[at] + 1;
+    if (next[at] !== 0)
+      break;
+  }
+  return next;
+}
 function queueNameProblem(name) {
   const isValid = name.length > 0 && name.length <= QUEUE_NAME_BYTES_MAX && !name.includes(0);
   return isValid ? null : `the name of a queue has 1 to ${QUEUE_NAME_BYTES_MAX} bytes, and no zero byte`;
@@ -3009,10 +3018,11 @@ function queueNameProblem(name) {
 function jobIdProblem({ length }) {
   return length > 0 && length <= JOB_ID_BYTES_MAX ? null : `the id of a job has 1 to ${JOB_ID_BYTES_MAX} bytes`;
 }
-var QUEUE_NAME_BYTES_MAX = 128, JOB_ID_BYTES_MAX = 256, JOB_ERROR_BYTES_MAX = 1024, ADDS_MAX = 32, JOBS_MAX = 256, LEASE_TOKEN_BYTES = 14, JOB_STATES, NAME_BYTES_MAX2 = 1024, once, BUCKET, QUEUE, newJob, job, report, QUEUE_REQUESTS, QUEUE_REPLIES;
+var QUEUE_NAME_BYTES_MAX = 128, JOB_ID_BYTES_MAX = 256, JOB_ERROR_BYTES_MAX = 1024, ADDS_MAX = 32, JOBS_MAX = 256, JOBS_BYTES_MAX, LEASE_TOKEN_BYTES = 14, TAKE_NAME_BYTES = 12, JOB_STATES, NAME_BYTES_MAX2 = 1024, once, BUCKET, QUEUE, newJob, job, report, QUEUE_REQUESTS, QUEUE_REPLIES;
 var init_queue_format = __esm(() => {
   init_binary_operation_format();
   init_pack_fields();
+  JOBS_BYTES_MAX = 1024 * 1024;
   JOB_STATES = ["waiting", "delayed", "running", "failed"];
   once = { write: encodeOnce, read: decodeOnce };
   BUCKET = { deadlineMs: count, bucket: text3(NAME_BYTES_MAX2) };
@@ -3048,8 +3058,8 @@ var init_queue_format = __esm(() => {
         ...QUEUE,
         reports: listOf(report, JOBS_MAX),
         count: count32,
+        bytesMax: count32,
         token: bytes2,
-        isRepeated: bool,
         leaseMs: count32,
         attempts: count32
       }
@@ -9472,6 +9482,7 @@ class WorkerLink {
   #calls;
   #onFailure;
   #token = null;
+  #bytesMax = TAKE_BYTES_MIN;
   constructor(calls, onFailure) {
     this.#calls = calls;
     this.#onFailure = onFailure;
@@ -9482,16 +9493,24 @@ class WorkerLink {
   async exchange(reports, count) {
     const { leaseMs, attempts = DEFAULT_ATTEMPTS } = this.#calls;
     let sentCount = count > 0 && this.#token !== null ? 1 : 0;
-    if (count > 0)
-      this.#token ??= newToken();
-    const token = count > 0 ? this.#token : EMPTY_BYTES;
+    let token = EMPTY_BYTES;
     let askedAt = 0;
+    const bytesMax = this.#bytesMax;
+    if (count > 0)
+      this.#bytesMax = TAKE_BYTES_MIN;
     const { jobs, flags } = await this.#perform({}, "jobs", () => {
       askedAt = performance.now();
-      return { type: "workJobs", reports, count, token, isRepeated: sentCount++ > 0, leaseMs, attempts };
+      sentCount += 1;
+      if (count > 0) {
+        token = this.#token === null ? newToken() : nextToken(this.#token);
+        this.#token = token;
+      }
+      return { type: "workJobs", reports, count, bytesMax, token, leaseMs, attempts };
     });
-    if (count > 0)
+    if (count > 0) {
       this.#token = null;
+      this.#bytesMax = this.#bytesInTime(jobs, performance.now() - askedAt);
+    }
     return { jobs, flags, token, askedAt, isRepeated: sentCount > 1 };
   }
   takeAgain(token) {
@@ -9503,8 +9522,17 @@ class WorkerLink {
     for (let isDue = false;!isDue; )
       isDue = (await this.#perform({ timeoutMs, signal }, "flag", () => fields)).value;
   }
+  #bytesInTime(jobs, tookMs) {
+    const { leaseMs, caller } = this.#calls;
+    const bytesPerMs = jobs.reduce((sum, { value }) => sum + (value?.length ?? 0), 0) / Math.max(1, tookMs);
+    const byteCount = Math.floor(bytesPerMs * TAKE_TIME_SHARE * Math.min(leaseMs, caller.settings.timeoutMs));
+    return Math.max(TAKE_BYTES_MIN, Math.min(byteCount, JOBS_BYTES_MAX));
+  }
   #perform(options, type, fields) {
     const calls = this.#calls;
+    const { outage } = calls.caller.nodes;
+    if (outage !== null)
+      this.#onFailure(new UnavailableError(outage));
     let failure = null;
     const send = (channel, request, sink) => channel.send(request, {
       ...sink,
@@ -9536,18 +9564,20 @@ class WorkerLink {
   }
 }
 function newToken() {
-  const token = crypto.getRandomValues(new Uint8Array(LEASE_TOKEN_BYTES));
+  const token = crypto.getRandomValues(new Uint8Array(LEASE_TOKEN_BYTES)).fill(0, TAKE_NAME_BYTES);
   for (let at = TIME_BYTES - 1, rest = Date.now();at >= 0; at--, rest = Math.floor(rest / 256))
     token[at] = rest % 256;
   return token;
 }
-var DEFAULT_ATTEMPTS = 5, WAIT_MS = 60000, TIME_BYTES = 6;
+var DEFAULT_ATTEMPTS = 5, WAIT_MS = 60000, TIME_BYTES = 6, TAKE_BYTES_MIN, TAKE_TIME_SHARE;
 var init_worker_link = __esm(() => {
   init_bytes();
   init_queue_format();
   init_errors2();
   init_retry_policy();
   init_retrying_caller();
+  TAKE_BYTES_MIN = 32 * 1024;
+  TAKE_TIME_SHARE = 1 / 8;
 });
 
 // src/client/queues/queue-worker.ts

@@ -28226,7 +28226,7 @@ function fitsKind(field, isQuorum) {
 
 // src/record/job-format.ts
 var Stage = { waiting: "\x01", running: "\x02", failed: "\x03" };
-var ENTRIES = "e";
+var ENTRIES = "x";
 var PLACE_BYTES = 15;
 var TIME_MS_MAX = 2 ** 48 - 1;
 var END_OF_QUEUE = "\x00";
@@ -28235,6 +28235,9 @@ function placeKey(queue, id) {
 }
 function entryKey(queue, place, id = "") {
   return `${ENTRIES}${queue}${END_OF_QUEUE}${place}${id}`;
+}
+function isEntryKey(bytes, start = 0) {
+  return bytes[start] === ENTRIES.charCodeAt(0);
 }
 function jobName(key) {
   const end = key.indexOf(END_OF_QUEUE, 1);
@@ -28310,10 +28313,12 @@ function moveJob(context) {
   const { queue, id } = jobName(key);
   const { from, to, entry, expected } = decodeJobMove(byteString(bytes, valueStart, valueEnd));
   const fromKey = entryKey(queue, from, id);
-  const found = context.versionOf(fromKey);
-  if (found === null)
+  if (stringAt(context, placeKey(queue, id))?.slice(0, PLACE_BYTES) !== from) {
+    if (context.versionOf(fromKey) !== null)
+      context.putAt(fromKey, null);
     return NIL;
-  if (expected !== "" && found.collection === null && byteString(context.presentValue()) !== expected)
+  }
+  if (expected !== "" && (stringAt(context, fromKey) ?? expected) !== expected)
     return NIL;
   const hasValue = (modifiers & MODIFIER_GET) !== 0 && context.versionOf(key)?.collection === null;
   const result = hasValue ? { kind: "bytes", bytes: context.presentValue() } : OK;
@@ -28326,6 +28331,9 @@ function moveJob(context) {
   else
     context.putAt(entryKey(queue, to, id), bytesOfString(entry));
   return result;
+}
+function stringAt(context, key) {
+  return context.versionOf(key)?.collection === null ? byteString(context.presentValue()) : null;
 }
 
 // src/core/bytes/sha256.ts
@@ -43275,17 +43283,17 @@ class JsonDocument {
       if (member !== undefined)
         yield* this.#stream(field, member, depth + 1);
     } else if (bytes[at] === QUOTE2 && field.type === "words") {
-      for (const value of eachWord(stringAt(bytes, at))) {
+      for (const value of eachWord(stringAt2(bytes, at))) {
         this.#tested.add(1);
         yield value;
       }
     } else if (bytes[at] === QUOTE2 && field.type === "searchable") {
-      for (const some of searchableWords(stringAt(bytes, at))) {
+      for (const some of searchableWords(stringAt2(bytes, at))) {
         this.#tested.add(some.length);
         yield* some;
       }
     } else if (bytes[at] === QUOTE2 && field.separator !== undefined) {
-      yield* this.#tested.piecesOf(stringAt(bytes, at), field);
+      yield* this.#tested.piecesOf(stringAt2(bytes, at), field);
     } else {
       this.#addValue(at, field, values);
       if (values.length > 0)
@@ -43322,7 +43330,7 @@ class JsonDocument {
     noteAllocated(VALUE_BYTES);
     if (first === QUOTE2) {
       if (type === "text")
-        values.push(wordsOf3(stringAt(bytes, at)));
+        values.push(wordsOf3(stringAt2(bytes, at)));
       else if (hasWords(field))
         this.#addWords(at, field, values);
       else if (type === "string" || type === "any")
@@ -43341,7 +43349,7 @@ class JsonDocument {
   }
   #addWords(at, { type }, values) {
     const distinct = type === "words" ? distinctWords : distinctSearchableWords;
-    const words = this.#lastWords?.at === at && this.#lastWords.type === type ? this.#lastWords.words : distinct(stringAt(this.#bytes, at), this.#elementsLeft + 2);
+    const words = this.#lastWords?.at === at && this.#lastWords.type === type ? this.#lastWords.words : distinct(stringAt2(this.#bytes, at), this.#elementsLeft + 2);
     this.#elementsLeft -= Math.max(0, words.length - 1);
     if (this.#elementsLeft >= 0)
       this.#lastWords = { at, type, words };
@@ -43356,7 +43364,7 @@ class JsonDocument {
     noteAllocated(end - at);
     if (bytes[end] === QUOTE2 && !folds && separator === undefined)
       return void values.push(plainStringValue(bytes, at + 1, end));
-    const whole = folds ? foldCase(stringAt(bytes, at)) : stringAt(bytes, at);
+    const whole = folds ? foldCase(stringAt2(bytes, at)) : stringAt2(bytes, at);
     if (separator === undefined)
       return void values.push(stringValue(whole));
     const pieces = whole.split(separator, Math.max(0, this.#elementsLeft) + 2);
@@ -43366,7 +43374,7 @@ class JsonDocument {
         values.push(stringValue(piece.trim()));
   }
 }
-function stringAt(bytes, at) {
+function stringAt2(bytes, at) {
   let end = at + 1;
   while (end - at < PLAIN_BYTES_MAX && bytes[end] !== QUOTE2 && bytes[end] !== BACKSLASH4 && bytes[end] < 128)
     end++;
@@ -43390,7 +43398,7 @@ function isNamed(bytes, at, name) {
   for (let i = 0;; i++) {
     const byte = bytes[at + 1 + i];
     if (byte === BACKSLASH4 || byte >= 128)
-      return stringAt(bytes, at) === name;
+      return stringAt2(bytes, at) === name;
     if (byte === QUOTE2)
       return i === name.length;
     if (i === name.length || byte !== name.charCodeAt(i))
@@ -47543,7 +47551,6 @@ var QUEUE_REPORT = record({
 // src/modules/queues/shard/queue-tally.ts
 var COUNTED_QUEUES_MAX = 1e4;
 var VISITS_MAX3 = 16384;
-var ENTRY_BYTE = ENTRIES.charCodeAt(0);
 var COUNTING = { isCounted: false, queues: [] };
 
 class QueueTally {
@@ -47561,7 +47568,7 @@ class QueueTally {
     store.observe(bucket, this);
   }
   willWrite({ bucket, keyBytes, keyStart, keyEnd, keyHash }) {
-    if (keyBytes[keyStart] !== ENTRY_BYTE)
+    if (!isEntryKey(keyBytes, keyStart))
       return;
     const store = this.#store;
     try {
@@ -47573,7 +47580,7 @@ class QueueTally {
     }
   }
   written({ keyBytes, keyStart, keyEnd, kind, stampHigh, stampLow }) {
-    if (keyBytes[keyStart] !== ENTRY_BYTE)
+    if (!isEntryKey(keyBytes, keyStart))
       return;
     const change = Number(kind !== VersionKind.tombstone) - Number(this.#wasPresent);
     const key = byteString(keyBytes, keyStart, keyEnd);
