@@ -5,7 +5,7 @@
  *   "v" queue 0x00 id              the program's value, which never changes
  *   "p" queue 0x00 id              the job's place
  *   "x" queue 0x00 place id        its entry: u32 attempt, u32 attempts, u32 bytes of the value, u48 end of the lease,
- *                                  and the last error in UTF-8
+ *                                  and a note
  *
  *   place    u8 stage, 14 bytes    1 waiting   u48 due time, u64 order among the jobs of that time
  *                                  2 running   the token of the lease
@@ -39,7 +39,8 @@ export interface JobEntry {
   readonly valueBytes: number;
   /** 0 unless the job is running. */
   readonly leaseEndMs: number;
-  readonly error: string;
+  /** The last error in UTF-8. A running job has instead the place where it has waited, until its first renewal. */
+  readonly note: string;
 }
 
 /** The parts of the key of an entry. */
@@ -96,8 +97,8 @@ export function timeOfPlace(place: string): number {
   return numberIn(place, 1, 6);
 }
 
-export function encodeJobEntry({ attempt, attempts, valueBytes, leaseEndMs, error }: JobEntry): string {
-  return u32(attempt) + u32(attempts) + u32(valueBytes) + u48(leaseEndMs) + error;
+export function encodeJobEntry({ attempt, attempts, valueBytes, leaseEndMs, note }: JobEntry): string {
+  return u32(attempt) + u32(attempts) + u32(valueBytes) + u48(leaseEndMs) + note;
 }
 
 export function decodeJobEntry(entry: string): JobEntry {
@@ -106,7 +107,7 @@ export function decodeJobEntry(entry: string): JobEntry {
     attempts: numberIn(entry, 4, 4),
     valueBytes: numberIn(entry, 8, 4),
     leaseEndMs: numberIn(entry, 12, 6),
-    error: entry.slice(ENTRY_HEAD_BYTES),
+    note: entry.slice(ENTRY_HEAD_BYTES),
   };
 }
 

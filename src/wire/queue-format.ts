@@ -92,7 +92,7 @@ export const QUEUE_REQUESTS = {
   /**
    * `jobs` with at most `count` due jobs, now held under `token`, and a flag for each report that is true if its lease
    * was held. The values have at most `bytesMax` together, unless there is only one. If earlier requests of the same
-   * take hold jobs, it takes those instead, and makes the ones due again that do not fit.
+   * take hold jobs, it takes those instead, and gives back the ones that do not fit.
    */
   workJobs: [
     87,

@@ -35,13 +35,13 @@ const words = upTo(2 ** 32 - 1);
 const times = upTo(TIME_MS_MAX);
 const orders = upTo(Number.MAX_SAFE_INTEGER);
 const stages = fc.constantFrom(...Object.values(Stage));
-const errors = fc.tuple(bytesOf(0, 8), fc.nat(128)).map(([piece, count]) => piece.repeat(count));
-const entries = fc.record({ attempt: words, attempts: words, valueBytes: words, leaseEndMs: times, error: errors });
+const notes = fc.tuple(bytesOf(0, 8), fc.nat(128)).map(([piece, count]) => piece.repeat(count));
+const entries = fc.record({ attempt: words, attempts: words, valueBytes: words, leaseEndMs: times, note: notes });
 
 test("the bytes are those that releases have stored", () => {
   const hex = (bytes: string): string => Buffer.from(bytes, "latin1").toHex();
   const place = timedPlace(Stage.waiting, 0x0102_0304_0506, 0x1a_0b0c_0d0e_0f10);
-  const entry = encodeJobEntry({ attempt: 1, attempts: 2, valueBytes: 3, leaseEndMs: 4, error: "e" });
+  const entry = encodeJobEntry({ attempt: 1, attempts: 2, valueBytes: 3, leaseEndMs: 4, note: "e" });
   expect([valueKey("q", "i"), placeKey("q", "i"), entryKey("q", place, "i"), entry].map(hex)).toEqual([
     "76710069",
     "70710069",
@@ -68,7 +68,7 @@ test("entries and moves read back", () => {
   const moves = fc.record({ from: orEmpty(places), to: orEmpty(places), entry: encoded, expected: encoded });
   check(
     fc.property(entries, moves, (entry, move) => {
-      expect(encodeJobEntry(entry).length).toBe(ENTRY_HEAD_BYTES + entry.error.length);
+      expect(encodeJobEntry(entry).length).toBe(ENTRY_HEAD_BYTES + entry.note.length);
       expect(decodeJobEntry(encodeJobEntry(entry))).toEqual({ ...entry });
       expect(decodeJobMove(encodeJobMove(move))).toEqual({ ...move });
     }),

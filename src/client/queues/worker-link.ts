@@ -24,8 +24,8 @@ const WAIT_MS = 60_000;
 const TIME_BYTES = 6;
 /** The limit for the values of a take while the speed of the link is unknown. */
 const TAKE_BYTES_MIN = 32 * 1024;
-/** A reply should need at most this share of the lease and of the timeout, because renewals wait behind it. */
-const TAKE_TIME_SHARE = 1 / 8;
+/** A reply should need about this share of the lease and of the timeout, because renewals wait behind it. */
+const TAKE_TIME_SHARE = 1 / 5;
 
 export interface Exchanged {
   readonly jobs: readonly WireJob[];
@@ -97,8 +97,10 @@ export class WorkerLink<T> {
   /** The bytes that a take can carry in time, if these jobs have needed `tookMs`. */
   #bytesInTime(jobs: readonly WireJob[], tookMs: number): number {
     const { leaseMs, caller } = this.#calls;
-    const bytesPerMs = jobs.reduce((sum, { value }) => sum + (value?.length ?? 0), 0) / Math.max(1, tookMs);
-    const byteCount = Math.floor(bytesPerMs * TAKE_TIME_SHARE * Math.min(leaseMs, caller.settings.timeoutMs));
+    const takenBytes = jobs.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+    const factor = (TAKE_TIME_SHARE * Math.min(leaseMs, caller.settings.timeoutMs)) / Math.max(1, tookMs);
+    // A take that was in time at least doubles, because its time may have been only a round trip and a sync.
+    const byteCount = Math.floor(takenBytes * (factor > 1 ? Math.max(2, factor) : factor));
     return Math.max(TAKE_BYTES_MIN, Math.min(byteCount, JOBS_BYTES_MAX));
   }
 

@@ -34,9 +34,12 @@ function moveJob(context: SeveralKeysContext): Result {
   const { queue, id } = jobName(key);
   const { from, to, entry, expected } = decodeJobMove(byteString(bytes, valueStart, valueEnd));
   const fromKey = entryKey(queue, from, id);
-  if (stringAt(context, placeKey(queue, id))?.slice(0, PLACE_BYTES) !== from) {
-    // A restore can leave an outdated entry, which would block the head of its queue.
-    if (context.versionOf(fromKey) !== null) context.putAt(fromKey, null);
+  const place = stringAt(context, placeKey(queue, id));
+  if (place?.slice(0, PLACE_BYTES) !== from) {
+    if (context.versionOf(fromKey) === null) return NIL;
+    // A restore or an import has left this entry. It would block its queue, and a value without a place its id.
+    context.putAt(fromKey, null);
+    if (place === null) context.remove();
     return NIL;
   }
   if (expected !== "" && (stringAt(context, fromKey) ?? expected) !== expected) return NIL;

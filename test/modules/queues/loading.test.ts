@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { bytesOfString } from "../../../src/core/bytes/bytes.ts";
 import { bytes, open } from "../../../src/embedded.ts";
-import { ENTRIES, entryKey, Stage, timedPlace } from "../../../src/record/job-format.ts";
+import { ENTRIES, entryKey, Stage, timedPlace, valueKey } from "../../../src/record/job-format.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { MAIN } from "../../program.ts";
 import { longTest } from "../../scale.ts";
@@ -34,16 +34,18 @@ test("a worker runs every job whose keys arrive in the order of an export", asyn
   expect(values).toEqual(numbers(0, 3));
 });
 
-test("an outdated entry is dropped, and neither runs nor removes its job", async () => {
+test("an outdated entry is dropped, and neither runs its job, nor removes it, nor blocks its id", async () => {
   await using db = await open({ path: ":memory:" });
   const mail = db.queue("mail");
   await mail.add(1, { id: "delayed", delayMs: 3_600_000 });
+  await keysOf(db).put(bytesOfString(valueKey("mail", "finished")), new Uint8Array());
   for (const id of ["delayed", "finished"])
     await keysOf(db).put(bytesOfString(entryKey("mail", timedPlace(Stage.waiting, 1), id)), new Uint8Array());
   const values = [];
   await using _ = mail.work(({ value }) => values.push(value));
   expect(await drained(mail)).toEqual({ ...NONE, delayed: 1 });
   expect([values, (await mail.get("delayed")).value]).toEqual([[], 1]);
+  expect(await mail.add(2, { id: "finished" })).toBe("finished");
 });
 
 test("a job whose entry has not arrived can be removed or cleared", async () => {

@@ -430,7 +430,7 @@ test("an error is cut to the room that valueBytesMax leaves", async () => {
 
 test("a repeated take gets the jobs of the first one, also while that is under way", async () => {
   const queue = network.queue("repeated take");
-  const [first, second] = await Promise.all([queue.add(1), queue.add(2)]);
+  const [first] = await Promise.all([queue.add(1), queue.add(2)]);
   const take = (token) =>
     send(queue, { type: "workJobs", reports: [], count: 1, bytesMax: 0, token, leaseMs: HOUR_MS, attempts: 1 });
   const tokens = [new Uint8Array(LEASE_TOKEN_BYTES)];
@@ -438,8 +438,8 @@ test("a repeated take gets the jobs of the first one, also while that is under w
   const [, { jobs }] = await Promise.all([take(tokens[0]), take(tokens[256])]);
   expect(jobs.map(({ id, attempt }) => [text.decode(id), attempt])).toEqual([[first, 1]]);
   expect(await queue.counts()).toEqual({ ...NONE, waiting: 1, running: 1 });
-  // An earlier repetition that arrives late leaves that job to its worker.
-  expect((await take(tokens[255])).jobs.map(({ id }) => text.decode(id))).toEqual([second]);
+  // An earlier repetition that arrives late takes neither that job nor another one.
+  expect((await take(tokens[255])).jobs).toEqual([]);
 });
 
 test("a delayed take and a repeated report do not remove a new job of the same id", async () => {

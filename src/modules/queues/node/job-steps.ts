@@ -103,24 +103,24 @@ export function writeOf(type: CommandType, key: string, value: Uint8Array, modif
 
 export function moveOperation(
   { queue, id, from, to, expected, readsValue }: Move,
-  errorBytesMax = Infinity,
+  noteBytesMax = Infinity,
 ): WriteOperation {
   const move = encodeJobMove({
     from,
     to: to?.place ?? "",
-    entry: to === null ? "" : encodeJobEntry(to.entry).slice(0, ENTRY_HEAD_BYTES + errorBytesMax),
+    entry: to === null ? "" : encodeJobEntry(to.entry).slice(0, ENTRY_HEAD_BYTES + noteBytesMax),
     expected: expected === undefined ? "" : encodeJobEntry(expected),
   });
   return writeOf(CommandType.moveJob, valueKey(queue, id), bytesOfString(move), readsValue ? MODIFIER_GET : 0);
 }
 
-/** The most bytes that a job without its value and its error counts towards the limit of a transaction. */
+/** The most bytes that a job without its value and its note counts towards the limit of a transaction. */
 export function fixedBytesOfJob(queue: string, idBytes: number): number {
   const keyBytes = KEY_OVERHEAD_BYTES + entryKey(queue, "").length + PLACE_BYTES + idBytes;
   return KEYS_OF_JOB * keyBytes + PLACE_BYTES + ENTRY_HEAD_BYTES;
 }
 
-/** The operations of moves, in as many transactions as their limits need. An error is cut if it does not fit. */
+/** The operations of moves, in as many transactions as their limits need. A note is cut if it does not fit. */
 export function inTransactions(moves: readonly Move[], bytesMax: number): WriteOperation[][] {
   const transactions: WriteOperation[][] = [];
   let byteCount = Infinity;

@@ -194,6 +194,6 @@ export class LedQueue {
 /** The job is due again at the end of its lease, unless that was its last attempt. A renewal prevents the move. */
 function takenBack({ queue, id, place, entry }: FoundJob): Move {
   const stage = entry.attempt < entry.attempts ? Stage.waiting : Stage.failed;
-  const to = { place: timedPlace(stage, entry.leaseEndMs), entry: { ...entry, leaseEndMs: 0, error: LEASE_ENDED } };
+  const to = { place: timedPlace(stage, entry.leaseEndMs), entry: { ...entry, leaseEndMs: 0, note: LEASE_ENDED } };
   return { queue, id, from: place, to, expected: entry };
 }

@@ -69,7 +69,7 @@ function putsOf({ node, queue }: Jobs, { jobs, attempts }: Adding): WriteOperati
         `the value of the job has ${value.length} bytes, and valueBytesMax leaves room for ${Math.max(0, bytesMax)}`,
       );
     const place = timedPlace(Stage.waiting, (atMs ?? nowMs) + delayMs, order);
-    const entry = encodeJobEntry({ attempt: 0, attempts, valueBytes: value.length, leaseEndMs: 0, error: "" });
+    const entry = encodeJobEntry({ attempt: 0, attempts, valueBytes: value.length, leaseEndMs: 0, note: "" });
     return [
       writeOf(CommandType.put, valueKey(queue, id), value),
       writeOf(CommandType.put, placeKey(queue, id), bytesOfString(place)),

@@ -127,7 +127,7 @@ export class Jobs {
       attempts: job?.attempts ?? 0,
       valueBytes: job?.value?.length ?? 0,
       leaseEndMs: 0,
-      error: "",
+      note: "",
     };
     const to = change !== "retry" ? null : { place: timedPlace(Stage.waiting, this.node.nowMs), entry };
     const move = moveOperation({ queue, id, from: isConcerned(place) ? place! : "", to });
@@ -189,7 +189,7 @@ export class Jobs {
       attempts: entry.attempts,
       timeMs,
       place: bytesOfString(place),
-      error: bytesOfString(entry.error),
+      error: bytesOfString(entry.leaseEndMs === 0 ? entry.note : ""),
       value,
     };
   }

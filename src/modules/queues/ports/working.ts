@@ -60,15 +60,15 @@ function* take(of: Jobs, asked: Exchange, arrivedMs: number): Waiting<Exchanged>
   if (isRepeated) {
     // The reply to the first request may have been lost. Its jobs would otherwise lose an attempt without a run.
     const prefix = entryKey(of.queue, takePrefix(asked.token));
-    const before = entryKey(of.queue, leasePlace(asked.token));
-    const held = jobsIn(yield* of.local.scan({ prefix, before }, JOBS_MAX, { awaitsWrites: true }));
+    const held = jobsIn(yield* of.local.scan({ prefix }, JOBS_MAX, { awaitsWrites: true }));
+    const isOvertaken = held.some(({ place }) => place >= leasePlace(asked.token));
+    if (isOvertaken) return yield* moveAll(of, asked, [], arrivedMs);
+    held.sort((a, b) => (a.entry.note < b.entry.note ? -1 : Number(a.entry.note > b.entry.note)));
     const kept = firstFitting(held.slice(0, count), bytesMax);
-    const due = timedPlace(Stage.waiting, arrivedMs);
-    yield* of.move(
-      held
-        .slice(kept.length)
-        .map(({ queue, id, place, entry }) => ({ queue, id, from: place, to: returned(entry, due) })),
-    );
+    const surplus = held.slice(kept.length).map(({ queue, id, place, entry }): Move => {
+      return { queue, id, from: place, to: returned(entry, entry.note, arrivedMs) };
+    });
+    yield* of.move(surplus);
     if (kept.length > 0) return yield* moveAll(of, asked, kept, arrivedMs);
   }
   return yield* of.local.withDueJobs({ count, bytesMax }, (due) => moveAll(of, asked, due, arrivedMs));
@@ -103,10 +103,11 @@ function* moveAll(of: Jobs, asked: Exchange, wanted: readonly FoundJob[], arrive
   const nowMs = Math.max(node.nowMs, arrivedMs);
   const reported = asked.reports.map((report) => reportedMove(queue, report, nowMs, asked.leaseMs));
   const lease = wanted.length === 0 ? "" : leasePlace(asked.token);
+  const leaseEndMs = nowMs + asked.leaseMs;
   const entries = wanted.map(({ place, entry }): JobEntry => {
-    const attempt = place[0] === Stage.running ? entry.attempt : entry.attempt + 1;
+    if (place[0] === Stage.running) return { ...entry, leaseEndMs };
     const attempts = entry.attempts || asked.attempts;
-    return { attempt, attempts, valueBytes: entry.valueBytes, leaseEndMs: nowMs + asked.leaseMs, error: "" };
+    return { attempt: entry.attempt + 1, attempts, valueBytes: entry.valueBytes, leaseEndMs, note: place };
   });
   const takes = wanted.map(({ id, place }, at): Move => {
     return { queue, id, from: place, to: { place: lease, entry: entries[at]! }, readsValue: true };
@@ -117,7 +118,8 @@ function* moveAll(of: Jobs, asked: Exchange, wanted: readonly FoundJob[], arrive
   for (const [at, job] of wanted.entries()) {
     const result = results[reported.length + at]!;
     if (result.kind === "nil") continue;
-    jobs.push(of.described({ ...job, entry: entries[at]! }, result.kind === "bytes" ? result.bytes : null));
+    const entry = entries[at]!;
+    jobs.push(of.described({ ...job, place: entry.note, entry }, result.kind === "bytes" ? result.bytes : null));
   }
   return { jobs, flags: reported.map((_, at) => results[at]!.kind !== "nil") };
 }
@@ -126,8 +128,8 @@ function reportedMove(queue: string, report: JobReport, nowMs: number, leaseMs: 
   const { outcome, attempt, attempts, valueBytes } = report;
   const move = { queue, id: byteString(report.id.subarray(0, JOB_ID_BYTES_MAX)), from: leasePlace(report.token) };
   if (outcome === "done") return { ...move, to: null };
-  const error = byteString(report.error.subarray(0, JOB_ERROR_BYTES_MAX));
-  const entry = { attempt, attempts, valueBytes, leaseEndMs: 0, error };
+  const note = byteString(report.error.subarray(0, JOB_ERROR_BYTES_MAX));
+  const entry = { attempt, attempts, valueBytes, leaseEndMs: 0, note };
   switch (outcome) {
     case "running":
       return { ...move, to: { place: move.from, entry: { ...entry, leaseEndMs: nowMs + leaseMs } } };
@@ -135,20 +137,18 @@ function reportedMove(queue: string, report: JobReport, nowMs: number, leaseMs: 
       return { ...move, to: { place: timedPlace(Stage.waiting, nowMs + report.delayMs), entry } };
     case "failed":
       return { ...move, to: { place: timedPlace(Stage.failed, nowMs), entry } };
-    case "returned": {
-      const former = byteString(report.place);
-      const isWaiting = former.length === PLACE_BYTES && former[0] === Stage.waiting;
-      const place = isWaiting ? former : timedPlace(Stage.waiting, nowMs);
-      return { ...move, to: returned(entry, place) };
-    }
+    case "returned":
+      return { ...move, to: returned(entry, byteString(report.place), nowMs) };
     default:
       return unreachable(outcome);
   }
 }
 
-/** A job that has not run gets its attempt back. */
-function returned(entry: JobEntry, place: string): Move["to"] {
-  return { place, entry: { ...entry, attempt: Math.max(0, entry.attempt - 1), leaseEndMs: 0 } };
+/** A job that has not run gets back its attempt and its former place. */
+function returned(entry: JobEntry, former: string, nowMs: number): Move["to"] {
+  const isWaiting = former.length === PLACE_BYTES && former[0] === Stage.waiting;
+  const place = isWaiting ? former : timedPlace(Stage.waiting, nowMs);
+  return { place, entry: { ...entry, attempt: Math.max(0, entry.attempt - 1), leaseEndMs: 0, note: "" } };
 }
 
 /** The beginning that the places of a take and of its repetitions share. */
