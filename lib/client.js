@@ -9524,8 +9524,9 @@ class WorkerLink {
   }
   #bytesInTime(jobs, tookMs) {
     const { leaseMs, caller } = this.#calls;
-    const bytesPerMs = jobs.reduce((sum, { value }) => sum + (value?.length ?? 0), 0) / Math.max(1, tookMs);
-    const byteCount = Math.floor(bytesPerMs * TAKE_TIME_SHARE * Math.min(leaseMs, caller.settings.timeoutMs));
+    const takenBytes = jobs.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+    const factor = TAKE_TIME_SHARE * Math.min(leaseMs, caller.settings.timeoutMs) / Math.max(1, tookMs);
+    const byteCount = Math.floor(takenBytes * (factor > 1 ? Math.max(2, factor) : factor));
     return Math.max(TAKE_BYTES_MIN, Math.min(byteCount, JOBS_BYTES_MAX));
   }
   #perform(options, type, fields) {
@@ -9577,7 +9578,7 @@ var init_worker_link = __esm(() => {
   init_retry_policy();
   init_retrying_caller();
   TAKE_BYTES_MIN = 32 * 1024;
-  TAKE_TIME_SHARE = 1 / 8;
+  TAKE_TIME_SHARE = 1 / 5;
 });
 
 // src/client/queues/queue-worker.ts

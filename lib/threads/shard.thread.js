@@ -28313,9 +28313,13 @@ function moveJob(context) {
   const { queue, id } = jobName(key);
   const { from, to, entry, expected } = decodeJobMove(byteString(bytes, valueStart, valueEnd));
   const fromKey = entryKey(queue, from, id);
-  if (stringAt(context, placeKey(queue, id))?.slice(0, PLACE_BYTES) !== from) {
-    if (context.versionOf(fromKey) !== null)
-      context.putAt(fromKey, null);
+  const place = stringAt(context, placeKey(queue, id));
+  if (place?.slice(0, PLACE_BYTES) !== from) {
+    if (context.versionOf(fromKey) === null)
+      return NIL;
+    context.putAt(fromKey, null);
+    if (place === null)
+      context.remove();
     return NIL;
   }
   if (expected !== "" && (stringAt(context, fromKey) ?? expected) !== expected)
