@@ -3,6 +3,7 @@
  * prints each finding and a summary. Both print text or lines of JSON.
  */
 import { basename, dirname, resolve } from "node:path";
+import { plainBytes } from "../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import type { FilePart, Finding } from "../core/reports/file-report.ts";
 import { visibleJson, visibleLines } from "../core/text/visible-text.ts";
@@ -140,7 +141,7 @@ class LineOutput {
   }
 
   flush(): void {
-    let rest = Buffer.from(this.#pending);
+    let rest = plainBytes(Buffer.from(this.#pending));
     this.#pending = "";
     while (rest.length > 0 && !this.#isUnwanted) rest = rest.subarray(this.#write(rest));
   }

@@ -57,7 +57,6 @@ function prefixEnd(prefix: Uint8Array): Uint8Array | null {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length--;
   if (length === 0) return null;
-  // The bytes of a peer are a Buffer, whose `slice` does not copy.
   const end = new Uint8Array(prefix.subarray(0, length));
   end[length - 1]! += 1;
   return end;

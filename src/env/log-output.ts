@@ -5,6 +5,7 @@
  * were lost. Any thread.
  */
 import { writeSync } from "node:fs";
+import { plainBytes } from "../core/bytes/bytes.ts";
 import { errnoOf } from "./system-error.ts";
 import { LOG_WARN } from "../core/text/log-line.ts";
 
@@ -35,7 +36,7 @@ class LogOutput {
   #timer: NodeJS.Timeout | null = null;
 
   write(line: string): void {
-    const bytes = Buffer.from(line);
+    const bytes = plainBytes(Buffer.from(line));
     if (this.#queuedBytes + bytes.length > QUEUE_BYTES_MAX) {
       this.#flush();
       if (this.#queuedBytes + bytes.length > QUEUE_BYTES_MAX) {
@@ -83,7 +84,7 @@ class LogOutput {
   #tellLoss(): void {
     const lostCount = this.#lostCount;
     const loss = { level: LOG_WARN, time: Date.now(), pid: process.pid, lineCount: lostCount };
-    const line = Buffer.from(`${JSON.stringify({ ...loss, msg: "log lines were lost" })}\n`);
+    const line = plainBytes(Buffer.from(`${JSON.stringify({ ...loss, msg: "log lines were lost" })}\n`));
     const written = this.#attempt(line);
     if (written === null) return;
     // If this line was lost itself, report only the lines before it next time.

@@ -29,8 +29,8 @@ export function compressedBody(name: CompressionName, body: Uint8Array): Uint8Ar
 }
 
 export function compress(name: CompressionName, body: Uint8Array): Uint8Array {
-  if (name === "deflate") return zlib.deflateSync(body, { level: LEVEL });
-  return zlib.zstdCompressSync(body, { params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL } });
+  if (name === "deflate") return plainBytes(zlib.deflateSync(body, { level: LEVEL }));
+  return plainBytes(zlib.zstdCompressSync(body, { params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL } }));
 }
 
 /** Throws PROTOCOL if the body is invalid or has another length than announced. */
@@ -38,12 +38,13 @@ export function expand(name: CompressionName, compressed: Uint8Array, expandedBy
   const options = { maxOutputLength: Math.max(1, expandedBytes) };
   let expanded: Uint8Array;
   try {
-    expanded =
-      name === "deflate" ? zlib.inflateSync(compressed, options) : zlib.zstdDecompressSync(compressed, options);
+    expanded = plainBytes(
+      name === "deflate" ? zlib.inflateSync(compressed, options) : zlib.zstdDecompressSync(compressed, options),
+    );
   } catch (cause) {
     throw new EnvelopeError("PROTOCOL", `a body that cannot be expanded: ${messageOf(cause)}`);
   }
-  if (expanded.length === expandedBytes) return plainBytes(expanded);
+  if (expanded.length === expandedBytes) return expanded;
   throw new EnvelopeError("PROTOCOL", `a body that expands to ${expanded.length} bytes and not to ${expandedBytes}`);
 }
 

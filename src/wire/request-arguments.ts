@@ -64,7 +64,7 @@ export class RequestArguments {
     return this.bytes.subarray(this.starts[index]!, this.ends[index]!);
   }
 
-  /** A copy that may be overwritten. The `slice` of a Buffer, as sockets provide it, would share its memory. */
+  /** A copy that may be overwritten. */
   copy(index: number): Uint8Array {
     return new Uint8Array(this.view(index));
   }

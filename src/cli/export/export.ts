@@ -6,7 +6,7 @@ import { createGzip, createZstdCompress } from "node:zlib";
 import { bytes } from "../../client/codec.ts";
 import type { CallResult, Entry } from "../../client/database.ts";
 import type { Target } from "../../client/target.ts";
-import { bytesOfString, byteString, utf8 } from "../../core/bytes/bytes.ts";
+import { bytesOfString, byteString, plainBytes, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { type Level, PARTITION_COUNT } from "../../core/levels.ts";
 import { ProgressLine } from "../progress.ts";
@@ -148,11 +148,11 @@ async function* chunksOf(
         if (typeof part === "string") throw new EnvelopeError("CONFLICT", `${shownKey(key)}: ${part}`);
         rows.push(...pieceRows(key, expiryMs, { part, index, isLast }));
         if (isLast) keyCount += 1;
-        else yield Buffer.concat(rows.splice(0));
+        else yield plainBytes(Buffer.concat(rows.splice(0)));
       }
     }
     counted(keyCount);
-    yield Buffer.concat(rows.splice(0));
+    yield plainBytes(Buffer.concat(rows.splice(0)));
   }
 }
 

@@ -1,5 +1,5 @@
 /** A key with its value and expiry, as import, export and restore move it, and its forms as request and text. */
-import { concatBytes, utf8 } from "../../core/bytes/bytes.ts";
+import { concatBytes, plainBytes, utf8 } from "../../core/bytes/bytes.ts";
 import { escapeInvisible } from "../../core/text/visible-text.ts";
 import { quotedKey, textIn } from "../../core/text/shown-bytes.ts";
 import { shownTuple } from "../../core/text/tuple-format.ts";
@@ -41,7 +41,7 @@ export function setRequest({ key, value, expiryMs }: KeyEntry): Uint8Array {
   offset += key.length + request.write(middle, offset + key.length, "latin1");
   request.set(value, offset);
   request.write(tail, offset + value.length, "latin1");
-  return request;
+  return plainBytes(request);
 }
 
 // Any bytes as one line of visible text: `\xNN` is a byte, `\\` a backslash, and everything else UTF-8.
@@ -52,7 +52,7 @@ export function escapeBytes(bytes: Uint8Array): string {
   const text = textIn(bytes);
   if (text !== null) return escapeInvisible(text.replaceAll("\\", "\\\\"), (letter) => hexEscapes(utf8(letter)));
   const letters = Buffer.from(bytes).toString("latin1").replaceAll("\\", "\\\\");
-  return letters.replace(/[^ -~]+/g, (run) => hexEscapes(Buffer.from(run, "latin1")));
+  return letters.replace(/[^ -~]+/g, (run) => hexEscapes(plainBytes(Buffer.from(run, "latin1"))));
 }
 
 /** Null if a backslash begins no escape. */

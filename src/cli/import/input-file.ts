@@ -6,6 +6,7 @@ import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { pipeline, Readable, type Transform } from "node:stream";
 import { createGunzip, createZstdDecompress } from "node:zlib";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, messageOf } from "../../core/errors.ts";
 import { peek } from "./peek.ts";
 
@@ -70,9 +71,9 @@ export async function openInput(path: string, isTaken?: (head: Uint8Array) => bo
   let bytesRead = 0;
   async function* counted(): AsyncGenerator<Uint8Array> {
     try {
-      for await (const chunk of raw as AsyncIterable<Uint8Array>) {
+      for await (const chunk of raw as AsyncIterable<Buffer>) {
         bytesRead += chunk.length;
-        yield chunk;
+        yield plainBytes(chunk);
       }
     } catch (cause) {
       throw unreadable(path, cause);

@@ -3,7 +3,7 @@
  * indented objects. A value is found by its brackets and quotes; whether it is valid JSON is checked later, record by
  * record. Line breaks within a value are removed.
  */
-import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, plainBytes, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { isJson } from "../../core/text/exact-json.ts";
 import { textIn } from "../../core/text/shown-bytes.ts";
@@ -149,14 +149,14 @@ class ValueSplitter implements Splitter {
   }
 
   #spill(): void {
-    this.#pieces.push(Buffer.from(this.#output.subarray(0, this.#outputBytes)));
+    this.#pieces.push(plainBytes(Buffer.from(this.#output.subarray(0, this.#outputBytes))));
     this.#outputBytes = 0;
   }
 
   #take(): InputRecord {
     this.#spill();
     const isTooLong = this.#heldBytes > RECORD_BYTES_MAX;
-    const bytes = isTooLong ? EMPTY_BYTES : Buffer.concat(this.#pieces);
+    const bytes = isTooLong ? EMPTY_BYTES : plainBytes(Buffer.concat(this.#pieces));
     const record = { line: this.#beganAt, bytes, problem: isTooLong ? TOO_LONG : null };
     this.#pieces = [];
     this.#heldBytes = 0;

@@ -1,4 +1,5 @@
 /** Reads the first bytes of a stream, and then still provides the whole stream. */
+import { plainBytes } from "../../core/bytes/bytes.ts";
 
 export interface Peeked {
   /** At least as many bytes as requested, unless the stream is shorter. */
@@ -15,7 +16,7 @@ export async function peek(source: AsyncGenerator<Uint8Array>, byteCount: number
     seen.push(next.value);
     seenBytes += next.value.length;
   }
-  const head = Buffer.concat(seen);
+  const head = plainBytes(Buffer.concat(seen));
   async function* chunks(): AsyncGenerator<Uint8Array> {
     if (head.length > 0) yield head;
     yield* source;

@@ -6,7 +6,7 @@ import { isUtf8 } from "node:buffer";
 import { pipeline, Readable } from "node:stream";
 import { parse } from "csv-parse";
 import { parse as parseAtOnce } from "csv-parse/sync";
-import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, plainBytes, utf8 } from "../../core/bytes/bytes.ts";
 import type { CellReader } from "./cell-types.ts";
 import { ExtraRows } from "./extra-rows.ts";
 import { type InputRecord, type InputRecords, RECORD_BYTES_MAX, TOO_LONG } from "./input-record.ts";
@@ -162,7 +162,7 @@ async function* withLineFeeds(
     for (const { line, bytes, problem } of lines) {
       if (problem !== null || !isUtf8(bytes)) badLines.set(line, problem ?? NOT_UTF8);
     }
-    yield Buffer.concat(lines.flatMap(({ bytes }) => [bytes, LF]));
+    yield plainBytes(Buffer.concat(lines.flatMap(({ bytes }) => [bytes, LF])));
   }
 }
 

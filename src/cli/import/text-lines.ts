@@ -3,6 +3,7 @@
  * dropped, except for an unpaired quote: the parser of tables needs it to find the end of a cell that spans several
  * lines.
  */
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import {
   type InputRecord,
   type InputRecords,
@@ -59,7 +60,7 @@ class LineSplitter implements Splitter {
   /** Copies the line, so that it does not keep its chunk in memory. */
   #take(): InputRecord {
     const isTooLong = this.#heldBytes > RECORD_BYTES_MAX;
-    const bytes = unmarked(Buffer.concat(this.#pieces));
+    const bytes = unmarked(plainBytes(Buffer.concat(this.#pieces)));
     const record = { line: this.#line, bytes, problem: isTooLong ? TOO_LONG : null };
     this.#line += 1;
     this.#pieces = [];

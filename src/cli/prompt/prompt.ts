@@ -6,6 +6,7 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import type { Target } from "../../client/target.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { nullOn } from "../../env/system-error.ts";
@@ -162,7 +163,7 @@ async function* commandLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<U
 }
 
 function joined(pieces: readonly Uint8Array[]): Uint8Array {
-  const line = Buffer.concat(pieces);
+  const line = plainBytes(Buffer.concat(pieces));
   return line.at(-1) === CR ? line.subarray(0, -1) : line;
 }
 

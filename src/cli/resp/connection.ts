@@ -10,7 +10,7 @@ import { ReplyReader } from "./reply-reader.ts";
 import { type Argument, encodeRequest } from "./request.ts";
 import { type Login, OWN_SERVERS, type Target, type TargetTls } from "../../client/target.ts";
 import { foreignProtocolIn, handshakeFault, socketFault } from "../../client/transport/connection-faults.ts";
-import { concatBytes } from "../../core/bytes/bytes.ts";
+import { concatBytes, plainBytes } from "../../core/bytes/bytes.ts";
 
 export interface ConnectionOptions {
   /** The limit for connecting, and again for the login. */
@@ -48,10 +48,10 @@ export class ServerConnection {
     this.#options = options;
     // Without setEncoding, chunks are always bytes.
     socket.once("data", (chunk) => {
-      const foreign = foreignProtocolIn(chunk as Uint8Array);
+      const foreign = foreignProtocolIn(plainBytes(chunk as Buffer));
       if (foreign !== null) this.close(foreign, true);
     });
-    socket.on("data", (chunk) => this.#receive(chunk as Uint8Array));
+    socket.on("data", (chunk) => this.#receive(plainBytes(chunk as Buffer)));
     socket.on("error", (error) => this.close(socketFault(error)));
     socket.on("close", () => this.close("the server closed the connection"));
   }

@@ -1,6 +1,7 @@
 /** `audit verify`: checks the chain of an audit log through its files, and reports breaks and the end of the chain. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import { AUDIT_START, AuditChain, type AuditHead, decodeAuditHead } from "../../core/reports/audit-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 
@@ -30,7 +31,7 @@ function followed(directory: string, files: readonly string[], noted: readonly A
     throw new EnvelopeError("MISSING_FILE", `there is no audit log in ${directory}`);
   }
   const chain = new AuditChain(head === null ? noted : [...noted, head]);
-  for (const file of files) chain.follow(basename(file), readFileSync(file));
+  for (const file of files) chain.follow(basename(file), plainBytes(readFileSync(file)));
   chain.finish();
   if (head === null && (chain.head ?? AUDIT_START).first > 0) {
     chain.breaks.push({ file: HEAD, line: 1, what: "it is missing or damaged, so lines may be missing at the end" });
@@ -53,7 +54,7 @@ function report(chain: AuditChain, fileCount: number, isAnchored: boolean): numb
 
 function headIn(directory: string): AuditHead | null {
   const path = join(directory, HEAD);
-  return existsSync(path) ? decodeAuditHead(readFileSync(path)) : null;
+  return existsSync(path) ? decodeAuditHead(plainBytes(readFileSync(path))) : null;
 }
 
 function notedHead(text: string): AuditHead {

@@ -9,7 +9,7 @@
  * only.
  */
 import { isQuorum } from "../../core/bucket-kinds.ts";
-import { utf8 } from "../../core/bytes/bytes.ts";
+import { plainBytes, utf8 } from "../../core/bytes/bytes.ts";
 import {
   blob,
   decodeWhole,
@@ -61,7 +61,7 @@ export function* checkStep(parts: CheckParts, cursor: string | null): Waiting<Ch
   const given =
     cursor === null
       ? { ...START, sum: new Uint8Array(HASH_BYTES) }
-      : decodeWhole(CURSOR, Buffer.from(cursor, "base64url"));
+      : decodeWhole(CURSOR, plainBytes(Buffer.from(cursor, "base64url")));
   if (given === null || given.shard >= shards || given.sum.length !== HASH_BYTES) throw BAD_CURSOR;
   yield* dispatcher.buckets.refresh();
   const names = new Map(node.catalog.list().map(({ id, name }) => [id, name]));

@@ -55,8 +55,11 @@ export function writeLatin1(characters: string, target: Uint8Array, offset: numb
   else for (let i = 0; i < characters.length; i++) target[offset + i] = characters.charCodeAt(i);
 }
 
-/** The same bytes as a plain Uint8Array, whose `slice` copies. The `slice` of a Buffer would be a view. */
-export function plainBytes(bytes: Uint8Array): Uint8Array {
+/**
+ * The same bytes as a plain Uint8Array, whose `slice` copies. The `slice` of a Buffer would be a view. So every Buffer
+ * of the runtime or of a program passes this function where it enters.
+ */
+export function plainBytes<Memory extends ArrayBufferLike>(bytes: Uint8Array<Memory>): Uint8Array<Memory> {
   return bytes.constructor === Uint8Array ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 

@@ -9,6 +9,7 @@
  */
 import { constants, type FileHandle, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname } from "node:path";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, messageOf } from "../../core/errors.ts";
 import type { AppendFile, FoundLines } from "../append-file.ts";
 import { nullIfMissing } from "../system-error.ts";
@@ -36,7 +37,7 @@ export async function openAppendFile(
     const files = [path, ...(await putAside(path)).map((number) => `${path}.${number}`)];
     // If the newest file is short, a crash may have followed its creation: read the one before it too.
     const before = files[1] !== undefined && size <= END_BYTES ? await wholeLinesAtEnd(files[1]) : new Uint8Array(0);
-    const lastLines = Buffer.concat([before, tail.subarray(0, lineEnd)]);
+    const lastLines = plainBytes(Buffer.concat([before, tail.subarray(0, lineEnd)]));
     const firstLine = await firstLineOf(files.at(-1) ?? path);
     return { file: await RealAppendFile.over(path, handle, note), found: { firstLine, lastLines, noted } };
   } catch (cause) {

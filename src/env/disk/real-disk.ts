@@ -27,6 +27,7 @@ import {
   writeSync,
 } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import { assert } from "../../core/assert.ts";
 import { EnvelopeError, isDiskFull } from "../../core/errors.ts";
 import { caughtDamage, isShortageErrno, Shortage } from "../../core/shortage.ts";
@@ -71,7 +72,7 @@ export class RealDisk implements Disk {
   }
 
   readWhole(path: string): Uint8Array {
-    return withDescriptor(path, "read", () => readFileSync(path));
+    return withDescriptor(path, "read", () => plainBytes(readFileSync(path)));
   }
 
   map(path: string, access: MapAccess = "scattered"): Uint8Array<ArrayBuffer> | null {

@@ -10,7 +10,7 @@
  *       32      4  CRC-32 of bytes 0–31
  *       36         ciphertext, then the tag of 16 bytes. The tag also covers the file's name
  */
-import { concatBytes, equalBytes, utf8, viewOf } from "../../core/bytes/bytes.ts";
+import { concatBytes, equalBytes, plainBytes, utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { randomBytes } from "./master-key.ts";
 
@@ -52,7 +52,7 @@ export function unseal(key: Uint8Array, name: string, bytes: Uint8Array): Uint8A
   const plain = decipher.update(bytes.subarray(HEADER_BYTES, -TAG_BYTES));
   try {
     decipher.final();
-    return plain;
+    return plainBytes(plain);
   } catch {
     return "damaged";
   }

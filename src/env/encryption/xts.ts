@@ -8,6 +8,7 @@
  * are little-endian, as on all supported processors. Any thread; objects are not shared between threads.
  */
 import type { Cipheriv, Decipheriv } from "node:crypto";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import { assert } from "../../core/assert.ts";
 
 export const XTS_KEY_BYTES = 64;
@@ -52,7 +53,7 @@ export class Xts {
       const at = position + 4 * start;
       const firstBlock = (at % UNIT_BYTES) / CIPHER_BLOCK_BYTES;
       mask(words, start, count, this.#tweaksOf(at, 4 * count), firstBlock);
-      unmask(words, start, count, wordsOf(aes.update(maskedBytes.subarray(0, 4 * count))), keepsZeros);
+      unmask(words, start, count, wordsOf(plainBytes(aes.update(maskedBytes.subarray(0, 4 * count)))), keepsZeros);
     }
   }
 
@@ -64,7 +65,7 @@ export class Xts {
       unitNumbers[4 * i] = first + i;
       unitNumbers[4 * i + 1] = (first + i) / 2 ** 32;
     }
-    return wordsOf(this.#tweaks.update(new Uint8Array(unitNumbers.buffer, 0, count * CIPHER_BLOCK_BYTES)));
+    return wordsOf(plainBytes(this.#tweaks.update(new Uint8Array(unitNumbers.buffer, 0, count * CIPHER_BLOCK_BYTES))));
   }
 }
 

@@ -16,6 +16,7 @@ import type { X509Certificate } from "node:crypto";
 import { constants } from "node:crypto";
 import { checkServerIdentity, Server } from "node:tls";
 import type { SocketListener, TLSOptions } from "bun";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import { splitAddress } from "../../core/address.ts";
 import { messageOf } from "../../core/errors.ts";
 import type { Clock, Timer } from "../clock.ts";
@@ -220,7 +221,7 @@ export class TlsNetwork implements Network {
 const CALLBACKS = {
   data: (socket: RealSocket, bytes: Buffer): void => {
     try {
-      socket.data?.received(bytes);
+      socket.data?.received(plainBytes(bytes));
     } catch (error) {
       throwOutside(error);
     }
@@ -266,7 +267,9 @@ function replaceable(
 /** Bun wants the names as they are sent: each after its length. */
 function offered(protocols: readonly string[] | undefined) {
   if (protocols === undefined) return {};
-  return { ALPNProtocols: Buffer.from(protocols.map((name) => String.fromCharCode(name.length) + name).join("")) };
+  return {
+    ALPNProtocols: plainBytes(Buffer.from(protocols.map((name) => String.fromCharCode(name.length) + name).join(""))),
+  };
 }
 
 /** A resumed session skips the client's certificate. Where one is required, tickets for resumption are disabled. */

@@ -10,7 +10,7 @@
  * Any thread.
  */
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { byteString, bytesOfString } from "../../core/bytes/bytes.ts";
+import { bytesOfString, byteString, plainBytes } from "../../core/bytes/bytes.ts";
 import { JSON_DEPTH_MAX, jsonProblem } from "../../core/bytes/json-text.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { KEY_META, MODULE, ModuleCode, moduleOf, skipKeyMeta, skipModule } from "./foreign-format.ts";
@@ -119,7 +119,7 @@ function stringOf(input: RdbInput, bytesMax: number): Uint8Array {
   const start = input.offset;
   if (input.skipString() > bytesMax) throw tooLong(bytesMax);
   input.offset = start;
-  return input.stringBytes();
+  return plainBytes(input.stringBytes());
 }
 
 function tooLong(bytesMax: number): EnvelopeError {

@@ -106,7 +106,7 @@ export class RdbInput {
 }
 
 /** A control byte below 32 starts a run of literals. Any other has the length and distance of a repetition. */
-function unpackLzf(packed: Uint8Array, byteCount: number): Buffer | null {
+function unpackLzf(packed: Buffer, byteCount: number): Buffer | null {
   const plain = Buffer.allocUnsafe(byteCount);
   let [from, to] = [0, 0];
   while (from < packed.length) {

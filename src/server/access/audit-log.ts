@@ -7,6 +7,7 @@
  * room, at most a hundred lines per second and fifty per minute for connections, so that a flood of refusals cannot
  * push out earlier lines. The next line contains the number of omitted ones. Main thread only.
  */
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import {
   AUDIT_START,
   type AuditDetails,
@@ -199,7 +200,7 @@ export class AuditLog {
       lines.push(next.line);
       head = next.head;
     }
-    const isOurs = await this.#file.append(Buffer.concat(lines));
+    const isOurs = await this.#file.append(plainBytes(Buffer.concat(lines)));
     this.#head = head;
     if (!isOurs) this.#log.error("the audit log was changed by others; audit verify tells what is missing");
     await this.#file.note(encodeAuditHead(head));

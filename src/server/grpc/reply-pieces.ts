@@ -8,6 +8,7 @@
  * Main thread only.
  */
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import { type LongValues, lengthOf, type Splice, spliced } from "../http/calls/long-values.ts";
 
 const ENVELOPE_BYTES = 5;
@@ -21,7 +22,7 @@ export function replyPieces(chunk: Uint8Array, contentType: string, values: Long
   if (start === 0) return pieces;
   const envelope = Buffer.from(chunk.subarray(0, ENVELOPE_BYTES));
   envelope.writeUInt32BE(lengthOf(pieces), 1);
-  return [envelope, ...pieces];
+  return [plainBytes(envelope), ...pieces];
 }
 
 /** The bytes from `start` to `end` are a message or a stand-in. */

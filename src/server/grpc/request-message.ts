@@ -10,6 +10,7 @@ import { gunzip, gzip } from "node:zlib";
 import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { type Compression, encodeEnvelope } from "@connectrpc/connect/protocol";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { DECODED_FACTOR, type Exchange, GONE } from "../http/exchange.ts";
 import { bodyBytesMax, checkJsonFields, FIELDS_MAX, tooManyFields } from "../http/request-input.ts";
@@ -41,9 +42,9 @@ function unwrapped(body: Uint8Array): Uint8Array {
 
 export const GZIP: Compression = {
   name: "gzip",
-  compress: (bytes) => promisify(gzip)(bytes),
+  compress: async (bytes) => plainBytes(await promisify(gzip)(bytes)),
   decompress: async (bytes, maxOutputLength) =>
-    bytes.length === 0 ? new Uint8Array() : promisify(gunzip)(bytes, { maxOutputLength }),
+    bytes.length === 0 ? new Uint8Array() : plainBytes(await promisify(gunzip)(bytes, { maxOutputLength })),
 };
 
 let lastExpansion: Promise<unknown> = Promise.resolve();

@@ -3,6 +3,7 @@
  * the same sockets, TLS and gate as the other ports. Main thread only.
  */
 import { Duplex } from "node:stream";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Connection } from "../../env/network.ts";
 import { InputGate } from "../connection/input-gate.ts";
@@ -64,8 +65,8 @@ export class ConnectionStream extends Duplex {
     this.gate.open();
   }
 
-  override _writev(chunks: { chunk: Uint8Array }[], done: () => void): void {
-    const bytes = chunks.length === 1 ? chunks[0]!.chunk : Buffer.concat(chunks.map(({ chunk }) => chunk));
+  override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
+    const bytes = plainBytes(chunks.length === 1 ? chunks[0]!.chunk : Buffer.concat(chunks.map(({ chunk }) => chunk)));
     this.#unsent = { bytes, done };
     this.sendMore();
   }

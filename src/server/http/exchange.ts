@@ -5,6 +5,7 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import type { Writable } from "node:stream";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import { noteAllocated } from "../../core/bytes/allocation.ts";
 import { grownBytes } from "../../core/bytes/slab-bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -149,7 +150,7 @@ export class Exchange {
     const isStream = "stream" in this.response;
     const room = isStream ? this.#streamRoom() : this.connection.room;
     this.room = room;
-    const take = (chunk: Uint8Array): void => {
+    const take = (chunk: Buffer): void => {
       const start = length;
       length += chunk.length;
       if (length > bytesMax) return reject(tooLarge(bytesMax));
@@ -261,7 +262,7 @@ export class Exchange {
   #piecesOf(chunk: ReplyChunk): Uint8Array[] {
     if (Array.isArray(chunk)) return chunk;
     const isText = typeof chunk === "string";
-    const bytes = isText ? Buffer.from(chunk) : chunk;
+    const bytes = isText ? plainBytes(Buffer.from(chunk)) : chunk;
     const splices = this.longValues.find(bytes, isText ? ["text", "base64"] : ["raw"]);
     return splices.length === 0 ? [bytes] : spliced(bytes, splices);
   }

@@ -5,6 +5,7 @@
  */
 import { STATUS_CODES } from "node:http";
 import type { ServerHttp2Session } from "node:http2";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
@@ -220,11 +221,11 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
 
   #begin(bytes: Buffer): void {
     const mayBeHttp2 = bytes.subarray(0, HTTP2_START.length).equals(HTTP2_START.subarray(0, bytes.length));
-    this.#firstBytes = mayBeHttp2 && bytes.length < HTTP2_START.length ? bytes : null;
+    this.#firstBytes = mayBeHttp2 && bytes.length < HTTP2_START.length ? plainBytes(bytes) : null;
     if (this.#firstBytes !== null) return;
     if (mayBeHttp2) this.#session = this.#home.parsers.http2(this.#stream, this);
     else this.#home.parsers.http1(this.#stream, this);
-    this.#stream.receive(bytes);
+    this.#stream.receive(plainBytes(bytes));
   }
 
   async #answer(exchange: Exchange): Promise<void> {
@@ -255,5 +256,5 @@ export function lastReply(error: HttpError): Uint8Array {
     `content-length: ${Buffer.byteLength(body)}`,
     "connection: close",
   ];
-  return Buffer.from(`${head.join("\r\n")}\r\n\r\n${body}`);
+  return plainBytes(Buffer.from(`${head.join("\r\n")}\r\n\r\n${body}`));
 }

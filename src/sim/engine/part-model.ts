@@ -1,4 +1,5 @@
 /** The engine model's commands that change a part of a value, its bits, or a decimal number. */
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import {
   addExtendedFloats,
   formatExtendedFloat,
@@ -65,7 +66,9 @@ function setBit(old: string, offset: number, bit: number): BoundedChange {
 
 /** Uses production code for the sum, which other tests check. */
 function addFloat(old: string, amount: string): BoundedChange {
-  const [a, b] = [old, amount].map((text) => parseExtendedFloat(Buffer.from(text, "latin1"), 0, text.length));
+  const [a, b] = [old, amount].map((text) =>
+    parseExtendedFloat(plainBytes(Buffer.from(text, "latin1")), 0, text.length),
+  );
   if (a === undefined || b === undefined || a === null || b === null) {
     return { outcome: "error NOT_A_FLOAT", value: null, end: 0 };
   }

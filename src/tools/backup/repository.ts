@@ -53,7 +53,7 @@ export class Repository {
 
   /** Compresses rows. `file` has the length that they have once they are stored. */
   async pack(rows: Uint8Array): Promise<{ readonly file: StoredFile; readonly packed: Uint8Array }> {
-    const packed = await Bun.zstdCompress(rows, { level: ZSTD_LEVEL });
+    const packed = plainBytes(await Bun.zstdCompress(rows, { level: ZSTD_LEVEL }));
     const bytes = packed.length + (this.#key === undefined ? 0 : SEAL_BYTES);
     return { file: { sha256: this.#checksumOf(packed), bytes }, packed };
   }
@@ -152,11 +152,11 @@ export class Repository {
     const packed = await this.packed(file, span);
     let bytes: Uint8Array;
     try {
-      bytes = zstdDecompressSync(packed, { maxOutputLength: UNPACKED_BYTES_MAX });
+      bytes = plainBytes(zstdDecompressSync(packed, { maxOutputLength: UNPACKED_BYTES_MAX }));
     } catch (cause) {
       throw damaged(path, (cause as Error).message);
     }
-    return decodeRows(plainBytes(bytes), path);
+    return decodeRows(bytes, path);
   }
 
   async packed(file: StoredFile, span?: Span): Promise<Uint8Array> {

@@ -155,8 +155,8 @@ describe("replies as text", () => {
 
   test("are bytes as they are in raw form", () => {
     const bytes = new Uint8Array([0xff, 0, 10]);
-    expect(rawReply({ kind: "bytes", bytes })).toEqual(Buffer.from(bytes));
+    expect(rawReply({ kind: "bytes", bytes })).toEqual(bytes);
     const items: Reply[] = [{ kind: "integer", value: 1n }, { kind: "null" }, { kind: "status", text: "x" }];
-    expect(rawReply({ kind: "array", items }).toString()).toBe("1\n\nx");
+    expect(Buffer.from(rawReply({ kind: "array", items })).toString()).toBe("1\n\nx");
   });
 });

@@ -3,7 +3,7 @@
  * the lease would without renewal. A position is the cluster's id, the revision and the next key.
  */
 import { z } from "zod";
-import { concatBytes } from "../../../core/bytes/bytes.ts";
+import { concatBytes, plainBytes } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { outcomeOf } from "../../../env/retries.ts";
 import type { KeyEntry } from "../../export/key-entry.ts";
@@ -86,8 +86,8 @@ export class EtcdSource implements KeySource {
       const { kvs, more } = await this.#range({ key, revision, limit });
       const expiries = await this.#expiries(new Set(kvs.map(({ lease }) => lease)));
       const entries: KeyEntry[] = kvs.map((found) => ({
-        key: Buffer.from(found.key, "base64"),
-        value: Buffer.from(found.value, "base64"),
+        key: plainBytes(Buffer.from(found.key, "base64")),
+        value: plainBytes(Buffer.from(found.value, "base64")),
         expiryMs: expiries.get(found.lease) ?? 0,
         expirySlackMs: LEASE_STEP_MS,
       }));

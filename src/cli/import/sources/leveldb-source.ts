@@ -5,7 +5,7 @@
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { compareBytes, equalBytes, text } from "../../../core/bytes/bytes.ts";
+import { compareBytes, equalBytes, plainBytes, text } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { hasPrefix } from "../../../core/prefix-index.ts";
 import type { KeyEntry } from "../../export/key-entry.ts";
@@ -39,7 +39,7 @@ export async function openLevelDb(path: string, { prefix, note }: SourceOptions)
     return new EnvelopeError("IO", `${path} has changed while it was read; stop the program that has it open`);
   };
   async function* batches(position: string | null): AsyncGenerator<KeyBatch> {
-    const after = position === null ? null : Buffer.from(position, "base64");
+    const after = position === null ? null : plainBytes(Buffer.from(position, "base64"));
     try {
       yield* batchesOf(versionsOf(path, contentsOf(path, note), after ?? prefix), prefix, after);
     } catch (cause) {

@@ -7,7 +7,7 @@
  */
 import { statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { equalBytes, text } from "../../../core/bytes/bytes.ts";
+import { equalBytes, plainBytes, text } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { hasPrefix } from "../../../core/prefix-index.ts";
 import { type KeyEntry, shownKey } from "../../export/key-entry.ts";
@@ -49,7 +49,7 @@ export class LmdbSource implements KeySource {
   }
 
   async whyStale(position: string): Promise<string | null> {
-    const key = Buffer.from(position, "base64");
+    const key = plainBytes(Buffer.from(position, "base64"));
     const snapshot = this.#latest();
     try {
       const [next] = leavesOf(snapshot, this.#treeIn(snapshot), key);
@@ -67,7 +67,7 @@ export class LmdbSource implements KeySource {
   }
 
   async *batches(position: string | null): AsyncGenerator<KeyBatch> {
-    this.#last = position === null ? null : Buffer.from(position, "base64");
+    this.#last = position === null ? null : plainBytes(Buffer.from(position, "base64"));
     for (let batch = this.#stableBatch(); batch !== null; batch = this.#stableBatch()) yield batch;
     if (!this.#hasChanged) return;
     const advice = "for the keys of one moment, stop it or import a copy made by mdb_copy";

@@ -3,7 +3,7 @@
  * signs nothing has no such file. Main thread only.
  */
 import type { KeyObject } from "node:crypto";
-import { utf8 } from "../../../core/bytes/bytes.ts";
+import { plainBytes, utf8 } from "../../../core/bytes/bytes.ts";
 import { sha256 } from "../../../core/bytes/sha256.ts";
 import { caught, EnvelopeError } from "../../../core/errors.ts";
 import type { Environment } from "../../../env/environment.ts";
@@ -32,27 +32,27 @@ export class SigningKey {
       identity.saveFile(SIGNING_KEY_FILE, secret);
     }
     this.#secret = nodeCrypto().createPrivateKey({
-      key: Buffer.concat([PRIVATE_PREFIX, secret]),
+      key: plainBytes(Buffer.concat([PRIVATE_PREFIX, secret])),
       format: "der",
       type: "pkcs8",
     });
     const encoded = nodeCrypto().createPublicKey(this.#secret).export({ format: "der", type: "spki" });
     const typed = Uint8Array.of(ED25519, ...encoded.subarray(PUBLIC_PREFIX.length));
     const name = encodeURIComponent(identity.nodeName);
-    this.verifierKey = `${name}+${keyHashOf(sha256(Buffer.concat([utf8(`${name}\n`), typed])))}+${typed.toBase64()}`;
+    this.verifierKey = `${name}+${keyHashOf(sha256(plainBytes(Buffer.concat([utf8(`${name}\n`), typed]))))}+${typed.toBase64()}`;
   }
 
   sign(text: string): Uint8Array {
-    return nodeCrypto().sign(null, utf8(text), this.#secret);
+    return plainBytes(nodeCrypto().sign(null, utf8(text), this.#secret));
   }
 }
 
 /** The line of a note with this signature; null unless the key has signed this very text. */
 export function checkedLine(verifierKey: string, text: string, signature: Uint8Array): string | null {
   const { name, hash, publicKey } = parseKey(verifierKey);
-  const key = { key: Buffer.concat([PUBLIC_PREFIX, publicKey]), format: "der", type: "spki" } as const;
+  const key = { key: plainBytes(Buffer.concat([PUBLIC_PREFIX, publicKey])), format: "der", type: "spki" } as const;
   if (!nodeCrypto().verify(null, utf8(text), key, signature)) return null;
-  return signatureLine(name, Buffer.concat([Uint8Array.fromHex(hash), signature]));
+  return signatureLine(name, plainBytes(Buffer.concat([Uint8Array.fromHex(hash), signature])));
 }
 
 export function isVerifierKey(key: string): boolean {

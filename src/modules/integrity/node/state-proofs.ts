@@ -3,6 +3,7 @@
  * while it is under way share the next one. While the leader rebuilds its trie, requests wait until their deadline.
  * Main thread only.
  */
+import { plainBytes } from "../../../core/bytes/bytes.ts";
 import { isState } from "../../../core/bucket-kinds.ts";
 import { run, runCatching } from "../../../core/waiting.ts";
 import type { Clock } from "../../../env/clock.ts";
@@ -86,7 +87,7 @@ export class StateProofs {
     });
     const keys = batch.flatMap(({ key }) => (key === null ? [] : [key]));
     const nonces = batch.flatMap(({ nonce }) => (nonce === null ? [] : [nonce]));
-    const prove = { bucket: bucket.id, isCompared: false, keys, nonces: Buffer.concat(nonces) };
+    const prove = { bucket: bucket.id, isCompared: false, keys, nonces: plainBytes(Buffer.concat(nonces)) };
     this.#dispatcher.buckets.settings.ensure(bucket);
     run(logProve(this.#dispatcher, shard, prove), (proved) => {
       if (isError(proved)) return this.#refused(bucket, proved, batch.length);

@@ -6,7 +6,7 @@
  *
  * A shared value counts once as memory of clients, until its last holder has sent it. Main thread only.
  */
-import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, plainBytes } from "../../../core/bytes/bytes.ts";
 import { crc32 } from "../../../core/bytes/crc32.ts";
 import { type ClientMemory, LONG_REPLY_BYTES } from "../../port/client-memory.ts";
 
@@ -50,16 +50,17 @@ export class LongValue {
   markIn(form: ValueForm): Uint8Array {
     return form === "raw"
       ? this.standIn
-      : Buffer.from(form === "text" ? this.standIn.toHex() : this.standIn.toBase64());
+      : plainBytes(Buffer.from(form === "text" ? this.standIn.toHex() : this.standIn.toBase64()));
   }
 
   bytesIn(form: ValueForm, memory: ClientMemory): Uint8Array {
     const known = form === "raw" ? this.bytes : this.#encoded.get(form);
     if (known !== undefined) return known;
-    const encoded =
+    const encoded = plainBytes(
       form === "text"
         ? Buffer.from(JSON.stringify(viewOf(this.bytes).toString())).subarray(1, -1)
-        : Buffer.from(this.bytes.toBase64());
+        : Buffer.from(this.bytes.toBase64()),
+    );
     const moreBytes = encoded.length - (this.#encoded.size === 0 ? this.bytes.length : 0);
     this.#encoded.set(form, encoded);
     this.countedBytes += moreBytes;

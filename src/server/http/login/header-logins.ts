@@ -4,7 +4,7 @@
  * replaces it, so this is no way around the limits on guesses. Main thread only.
  */
 import { unreachable } from "../../../core/assert.ts";
-import { utf8 } from "../../../core/bytes/bytes.ts";
+import { plainBytes, utf8 } from "../../../core/bytes/bytes.ts";
 import {
   type Access,
   type Identity,
@@ -59,7 +59,7 @@ export class HeaderLogins {
     const pair = Buffer.from(given, "base64");
     const colon = pair.indexOf(COLON);
     if (scheme.toLowerCase() !== "basic" || colon < 0) return null;
-    return logIn(this.#access, pair.toString("utf8", 0, colon), pair.subarray(colon + 1), address);
+    return logIn(this.#access, pair.toString("utf8", 0, colon), plainBytes(pair.subarray(colon + 1)), address);
   }
 }
 

@@ -1,6 +1,7 @@
 /** Backups in a directory. A file is written under a temporary name, synced and renamed. Only the owner can read it. */
 import { mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { plainBytes } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { isShortageErrno, Shortage } from "../../../core/shortage.ts";
 import type { ListedFile, Location } from "./location.ts";
@@ -22,7 +23,7 @@ export class DirectoryLocation implements Location {
   }
 
   read(name: string): Promise<Uint8Array | null> {
-    return unlessMissing(join(this.shown, name), (path) => readFile(path));
+    return unlessMissing(join(this.shown, name), async (path) => plainBytes(await readFile(path)));
   }
 
   async write(name: string, bytes: Uint8Array): Promise<void> {
