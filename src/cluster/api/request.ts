@@ -160,13 +160,23 @@ interface Charged {
   readonly account?: MemoryAccount | undefined;
 }
 
+/** How a read that belongs to no ordering is placed among the writes. */
+export interface ReadPlace {
+  /**
+   * By default the read sees every write that this node has given to the leader, and so waits for their syncs. With
+   * false it waits only for what is committed. Its caller must then await the writes that it has to see.
+   */
+  readonly awaitsWrites?: boolean | undefined;
+}
+
 /** One page of a scan of keys and values; see ScanRequest. */
-export type ShardScan = Omit<ScanRequest, "type" | "bucket" | "asOf"> & RingScan & Charged;
+export type ShardScan = Omit<ScanRequest, "type" | "bucket" | "asOf"> & RingScan & Charged & ReadPlace;
 
 /** One page of a scan of keys; see ReadRequest. */
 export type ShardPage = Omit<Extract<ReadRequest, { type: "page" }>, "type" | "bucket" | "bytesMax"> &
   RingScan &
-  Charged;
+  Charged &
+  ReadPlace;
 
 /** How a leader proves that a read is current: by a round of heartbeats, by its lease, or by the index of the read. */
 export type Proof = "round" | "lease" | "index";

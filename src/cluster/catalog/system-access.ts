@@ -4,7 +4,7 @@ import { CATALOG_SHARD } from "../../core/ids.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import type { CommandType } from "../../record/command-format.ts";
 import { type Done, errorResult, isError, type Result } from "../../record/result.ts";
-import { awaitedValue } from "../api/request.ts";
+import { awaitedValue, type ReadPlace } from "../api/request.ts";
 
 const NO_PAGE = errorResult("PROTOCOL", "the catalog has answered a listing with something else");
 
@@ -15,7 +15,7 @@ export interface SystemAccess {
   /** Executes a command on the system bucket of a shard. */
   command(shard: number, type: CommandType, key: Uint8Array, value: Uint8Array, done: Done): void;
   /** Reads a key of the system bucket of a shard. */
-  get(shard: number, key: Uint8Array, done: Done): void;
+  get(shard: number, key: Uint8Array, done: Done, place?: ReadPlace): void;
   /** Reads a page of the system bucket's keys. */
   page(shard: number, after: Uint8Array | null, pattern: Uint8Array, done: Done): void;
   /** Calls `again` soon for a request that has met a bucket in its switch so often. False if its time is up. */
@@ -27,13 +27,15 @@ export function catalogValue(
   access: SystemAccess,
   key: Uint8Array,
   shard: number = CATALOG_SHARD,
+  place?: ReadPlace,
 ): Waiting<Uint8Array | null> {
-  return awaitedValue<Uint8Array | null>((done) =>
-    access.get(shard, key, (result) => {
+  return awaitedValue<Uint8Array | null>((done) => {
+    const take: Done = (result) => {
       if (result.kind === "version") done(new Uint8Array(result.value));
       else done(isError(result) ? result : null);
-    }),
-  );
+    };
+    access.get(shard, key, take, place);
+  });
 }
 
 /** Executes a command in the catalog, or in the system bucket of another shard. The result must have no bytes. */

@@ -87,10 +87,12 @@ export interface PastGuard {
 export interface Moments {
   /** Whether this is the only node. Then a moment needs neither a pause nor a sync. */
   readonly isLocal: boolean;
-  /** Whether scans of all shards that begin in this instant see one moment, without taking it. */
-  readonly readsTogether: boolean;
+  /** Whether scans of all shards of a bucket that begin in this instant see one moment, without taking it. */
+  readsTogether(bucket: number): boolean;
   /** On the only node, no key is written while this stays the same. */
   readonly changeCount: number;
+  /** Whether all writes that `changeCount` has counted are committed, so that every read sees them. */
+  readonly isCommitted: boolean;
   /** Takes a moment: the state of all shards at one instant between the call and the answer. */
   take(options: TakeOptions): Waiting<Moment>;
   /** Restarts the lease. Throws HISTORY_GONE. */

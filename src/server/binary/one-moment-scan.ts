@@ -45,7 +45,7 @@ export class OneMomentScan {
     this.#first = null;
     this.#firstCount = first.length;
     const all: Waiter = { resolve: (of, result) => first[of]!.waiter.resolve(first[of]!.tag, result) };
-    if (this.#coordinator.moments.readsTogether) this.#beginInPresent(bucket, scan, all);
+    if (this.#coordinator.moments.readsTogether(bucket.id)) this.#beginInPresent(bucket, scan, all);
     else this.#takeMoment(() => this.#readAll(bucket, scan, all));
   }
 
@@ -57,7 +57,8 @@ export class OneMomentScan {
 
   #beginInPresent(bucket: BucketRef, scan: ShardScan, waiter: Waiter): void {
     const coordinator = this.#coordinator;
-    const { changeCount } = coordinator.moments;
+    // A moment includes the writes that are not committed yet, and the pages may lack them.
+    const { changeCount, isCommitted } = coordinator.moments;
     const { waitCount } = coordinator.memory;
     const pages = new Map<number, Result>();
     let isWhole = true;
@@ -72,6 +73,7 @@ export class OneMomentScan {
       if (isWhole && coordinator.memory.waitCount === waitCount) return deliver();
       this.#takeMoment(() => {
         const isSame =
+          isCommitted &&
           coordinator.moments.changeCount === changeCount &&
           ![...pages.values()].some((page) => this.#hasExpired(bucket, page));
         if (isSame) deliver();

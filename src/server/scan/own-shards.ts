@@ -2,7 +2,6 @@
  * SCAN, KEYS and DBSIZE on the port for Redis Cluster. Its clients send them to every master and join the answers, so
  * a node answers only for the slots of which it is shown as master or replica. Main thread only.
  */
-import type { Level } from "../../core/levels.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
 import type { ConnectedClient } from "../command-api/command-client.ts";
 import type { PageResult } from "../../record/result.ts";
@@ -34,14 +33,17 @@ export function* walkOwnKeys(
   }
 }
 
-export function* countOwnKeys(client: ConnectedClient, level: Level | undefined): Waiting<number> {
+export function* countOwnKeys(
+  client: ConnectedClient,
+  options: Pick<KeyWalk, "level" | "awaitsWrites">,
+): Waiting<number> {
   const { coordinator, session, share: pace } = client;
   let count = 0;
   const add = ({ matchCount }: PageResult): boolean => {
     count += matchCount;
     return true;
   };
-  const walk = { coordinator, bucket: session.bucket, pattern: null, mode: "count", pace, level } as const;
+  const walk = { coordinator, bucket: session.bucket, pattern: null, mode: "count", pace, ...options } as const;
   yield* walkOwnKeys(client, walk, add, () => {
     count = 0;
   });

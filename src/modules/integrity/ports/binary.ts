@@ -36,7 +36,7 @@ export const INTEGRITY_HANDLERS = handlersFor(INTEGRITY_REQUESTS, (session, id, 
   pending.openReadCount += 1;
   const answering = answerIntegrity(coordinator, question);
   const hasValues = question.type === "ledgerRecords" || question.type === "prove";
-  pending.afterWrites(() =>
+  pending.afterWrites("bucket" in request ? request.bucket : null, () =>
     runCatching(hasValues ? withinAccount(sink.readAccount, answering) : answering, (outcome) => {
       pending.readAnswered(bytesIn(outcome));
       done(outcome);
