@@ -20,6 +20,11 @@ export function leadershipReserveBytes(segmentBytes: number): number {
   return LEADERSHIP_SEGMENTS * segmentBytes;
 }
 
+/** Clients can write while so many bytes are free, even if the next segment does not exist yet. */
+export function clientReserveBytes(segmentBytes: number): number {
+  return (RESERVE_SEGMENTS + 1) * segmentBytes;
+}
+
 /** Bytes that flushes, compactions and snapshots leave free: enough for short segments and votes of many leaders. */
 export function logSpareBytes(segmentBytes: number): number {
   return Math.min(SPARE_BYTES_MAX, segmentBytes / 2);
@@ -67,7 +72,7 @@ export class DiskRoom {
    * keep no more than stays free beyond the reserve, which is at most half of what would be free without them.
    */
   keepableBytes(keeperCount: number): number {
-    return Math.max(0, this.#freeBytes - (RESERVE_SEGMENTS + 1) * this.#segmentBytes) / keeperCount;
+    return Math.max(0, this.#freeBytes - clientReserveBytes(this.#segmentBytes)) / keeperCount;
   }
 
   /** Whether a follower must refuse entries that can wait, as of the last system call. */

@@ -16,7 +16,7 @@
 import { assert } from "../../core/assert.ts";
 import { equalBytes } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
-import { corruption, EnvelopeError } from "../../core/errors.ts";
+import { caught, corruption, EnvelopeError } from "../../core/errors.ts";
 import { removeGarbage } from "../../engine/garbage.ts";
 import { caughtDamage, Shortage } from "../../core/shortage.ts";
 import { type LogIndex, logIndex, term } from "../../core/ids.ts";
@@ -366,7 +366,8 @@ export class Installer {
 
   /**
    * Begins a snapshot in a new directory, with links to the files that can be kept. Only digests can tell which those
-   * are (snapshot-format.ts). The former directory is removed even after a failure, because its room may be needed.
+   * are (snapshot-format.ts). A file that cannot be linked is fetched again. The former directory is removed even after
+   * a failure, because its room may be needed.
    */
   #replace(encoded: Uint8Array, description: SnapshotDescription): void {
     const { disk, clearing, log, identity } = this.#home;
@@ -374,15 +375,17 @@ export class Installer {
     this.abandon();
     const whole = former?.files.filter((file) => file.digest !== undefined && file.heldBytes === file.byteCount);
     const received = new Map(whole?.map((file) => [file.name, file]));
-    const files = description.files.map((file) => {
+    const wanted = description.files.map((file) => {
       const known = received.get(file.name);
       return known !== undefined && isSameFile(known, file) ? known : incomingFile(file, 0);
     });
-    const kept = files.filter(({ heldBytes }) => heldBytes > 0);
-    if (kept.length === 0) this.#checkRoomFor(files);
+    if (wanted.every(({ heldBytes }) => heldBytes === 0)) this.#checkRoomFor(wanted);
     const { generation, directory } = this.#newDirectory();
+    const isLinked = ({ name }: SnapshotFile): boolean =>
+      !(caught(() => disk.link(`${former?.directory}/${name}`, `${directory}/${name}`)) instanceof EnvelopeError);
+    const files = wanted.map((file) => (file.heldBytes > 0 && isLinked(file) ? file : incomingFile(file, 0)));
+    const kept = files.filter(({ heldBytes }) => heldBytes > 0);
     try {
-      for (const { name } of kept) disk.link(`${former?.directory}/${name}`, `${directory}/${name}`);
       replaceFile(disk, directory, `${directory}/${SNAPSHOT_DESCRIPTION_NAME}`, encoded);
     } catch (cause) {
       clearing.addDirectory(directory);
@@ -412,6 +415,8 @@ export class Installer {
     const description = caughtDamage(() => decodeSnapshotDescription(encoded, identity, path));
     if (description instanceof EnvelopeError) return null;
     const names = new Set(disk.list(directory));
+    // An incomplete file is fetched from its start, and its room is needed for that.
+    for (const name of names) if (name.endsWith(PART_ENDING)) removeGarbage(disk, `${directory}/${name}`);
     const files = description.files.map((file) => incomingFile(file, names.has(file.name) ? file.byteCount : 0));
     return { generation, directory, encoded, description, files };
   }
