@@ -10,8 +10,8 @@
  *            generation under a temporary name. The shard continues from there (shard.ts)
  *
  * An empty generation needs only the last step. The present data stay untouched until then. An interrupted snapshot
- * is removed when another one begins, when the shard has applied its entries or is emptied, and after a day without a
- * piece. Shard thread.
+ * is removed when another one begins, when the shard has applied its entries or is emptied, when another shard needs
+ * its room, and after a day without a piece. Shard thread.
  */
 import { assert } from "../../core/assert.ts";
 import { equalBytes } from "../../core/bytes/bytes.ts";
@@ -132,12 +132,27 @@ export class Installer {
     return this.#endRequest !== null;
   }
 
+  /** The figures of `installMeasured`. Throws CORRUPTION, FOREIGN_DIRECTORY, NEWER_FORMAT, IO. */
+  measure(encoded: Uint8Array): Record<"wantedBytes" | "heldBytes" | "roomBytes", number> {
+    const { disk, root, spareBytes } = this.#home;
+    const wanted = encoded.length === 0 ? [] : this.#decode(encoded).files;
+    return {
+      wantedBytes: wanted.reduce((sum, { byteCount }) => sum + byteCount, 0),
+      heldBytes: this.#incoming?.files.reduce((sum, { heldBytes }) => sum + heldBytes, 0) ?? 0,
+      roomBytes: Math.max(0, disk.freeBytes(root) - spareBytes),
+    };
+  }
+
+  #decode(encoded: Uint8Array): SnapshotDescription {
+    return decodeSnapshotDescription(encoded, this.#home.identity, "a snapshot that was offered");
+  }
+
   /**
    * Begins or continues the snapshot of this description. Throws CORRUPTION, FOREIGN_DIRECTORY, NEWER_FORMAT, DISKFULL,
    * IO.
    */
   begin(encoded: Uint8Array, refuse: (position: FlushedPosition) => void): readonly InstallFile[] {
-    const description = decodeSnapshotDescription(encoded, this.#home.identity, "a snapshot that was offered");
+    const description = this.#decode(encoded);
     refuse(description.position);
     this.#usedMs = this.#home.clock.monotonicMs();
     if (this.#incoming === null || !equalBytes(this.#incoming.encoded, encoded)) this.#replace(encoded, description);

@@ -167,6 +167,7 @@ export class EngineWitness {
       case "snapshotPiece":
         this.#maintenance.delete(reply.requestId);
         return;
+      case "installMeasured":
       case "installBegun":
       case "installed":
       case "arenasRecalled":
