@@ -4,7 +4,7 @@
  * shards it is one two-phase commit with a stamp for each transaction. Main thread only.
  */
 import type { BucketRef } from "../../../cluster/api/request.ts";
-import { hasLateChecks, isEncodable } from "../../../cluster/routing/transaction-command.ts";
+import { fitsOneCommand } from "../../../cluster/commit/commit-way.ts";
 import { transactionKeys } from "../../../keys/command-keys.ts";
 import { type BucketKey, keysOf, nameOf } from "../../../keys/overlay.ts";
 import {
@@ -99,8 +99,7 @@ export class JobSeries {
     const bucket = this.#bucket;
     const transaction = { conditions, operations };
     const itemCount = Math.max(this.conditions.length + conditions.length, this.operations.length + operations.length);
-    if (itemCount > TRANSACTION_OPERATIONS_MAX || !isEncodable(bucket.name, transaction)) return false;
-    if (hasLateChecks(bucket, transaction)) return false;
+    if (itemCount > TRANSACTION_OPERATIONS_MAX || !fitsOneCommand(bucket, transaction)) return false;
     if (bucket.shard !== null) return true;
     const routes = this.#host.coordinator.partOf(ScriptRoutes);
     return transactionKeys(transaction).every((key) => {
