@@ -21,6 +21,8 @@ export interface Turn {
   readonly serial: number;
   /** A key that no other request uses. */
   readonly key: string;
+  /** True for one request while the load is running. In a lasting load it follows the first third. */
+  readonly isSingledOut: boolean;
 }
 
 interface Common {
@@ -240,6 +242,21 @@ export const LOADS: Record<string, Load> = {
     isHeavy: true,
     call: (db, { key }, attempted) => transact(db, "counter", key, attempted),
     after: hasBoth,
+  },
+  "unchanged key after a conflict": {
+    sharesKey: true,
+    before: [["SET tag 1", "OK"]],
+    call: (db, { key, isSingledOut }, attempted) =>
+      db.transaction(async (tx) => {
+        attempted();
+        const bucket = tx.bucket<number>(BUCKET);
+        await bucket.put("tag", 2, { ifAbsent: true }).catch(({ code }) => expectEqual(code, "CONFLICT"));
+        await bucket.get(key);
+        if (isSingledOut && tx.attempt === 1) await db.bucket(BUCKET).put(key, 0);
+        await bucket.put(key, 1);
+        return undefined;
+      }),
+    after: (turns) => [...hasOwnKeys(turns), ["GET tag", "1"]],
   },
   "job added and run": {
     isHeavy: true,

@@ -52,15 +52,20 @@ class Trial implements Disposable {
     this.#requesters = await this.#clients.finish(Promise.all(connecting));
   }
 
-  /** Runs `work` for all clients at once. It gets a function that makes the client's next request. */
-  async run(work: (request: () => Promise<void>) => Promise<void>): Promise<void> {
+  /**
+   * Runs `work` for all clients at once. It gets a function that makes the client's next request. The first request
+   * with `isMidway` is singled out.
+   */
+  async run(work: (request: (isMidway: boolean) => Promise<void>) => Promise<void>): Promise<void> {
+    let midwayCount = 0;
     const attempted = (): void => {
       this.attemptCount += 1;
     };
     const working = this.#requesters.map((requester, client) => {
       let round = 0;
-      return work(async () => {
-        const turn = { client, round, serial: this.turns.length, key: `k${client}:${round++}` };
+      return work(async (isMidway) => {
+        const isSingledOut = isMidway && midwayCount++ === 0;
+        const turn = { client, round, serial: this.turns.length, key: `k${client}:${round++}`, isSingledOut };
         this.turns.push(turn);
         this.#counts.push(...(await requester(turn, attempted)));
       });
@@ -96,7 +101,7 @@ export async function measure(cell: Cell, load: Load = LOADS[cell.load]): Promis
   const rounds = (load.isHeavy ? HEAVY_ROUNDS : ROUNDS)[cell.clients > CLIENTS ? "crowd" : "usual"];
   const startMs = cluster.scheduler.nowMs;
   await trial.run(async (request) => {
-    for (let round = 0; round < rounds; round++) await request();
+    for (let round = 0; round < rounds; round++) await request(round > 0);
   });
   const elapsedMs = cluster.scheduler.nowMs - startMs;
   cluster.maintain("flush");
@@ -124,7 +129,7 @@ export async function measureCourse(lasting: Lasting, load: Load = LOADS[lasting
   await trial.run(async (request) => {
     while (elapsedMs() < LASTING_MS) {
       const dueMs = elapsedMs() + REQUEST_GAP_MS;
-      await request().then(
+      await request(elapsedMs() > LASTING_MS / 3).then(
         () => answeredMs.push(elapsedMs()),
         (cause) => errors.push(String(cause)),
       );

@@ -90,16 +90,12 @@ export function isUnlogged(
 
 /** Returns a copy of the transaction that owns its bytes. */
 export function ownedTransaction(transaction: Transaction): Transaction {
-  const { conditions, operations, ranges, isBulk, isJoined, versionEnds, hasteMs, keepsPagesTogether } = transaction;
+  const { conditions, operations, ranges } = transaction;
   return {
+    ...transaction,
     conditions: conditions.map(owned),
     operations: operations.map(owned),
     ranges: ranges?.map((range) => ({ ...range, low: slabCopy(range.low), high: range.high && slabCopy(range.high) })),
-    isBulk,
-    isJoined,
-    versionEnds,
-    hasteMs,
-    keepsPagesTogether,
   };
 }
 
@@ -172,7 +168,11 @@ function bucketsOf(own: string, { conditions, operations, ranges = [] }: Transac
   return names;
 }
 
-function* usesOf(ownBucket: string, { conditions, operations }: Transaction): Generator<KeyUse> {
+function* usesOf(ownBucket: string, { conditions, operations, isInteractive }: Transaction): Generator<KeyUse> {
+  // A session locks the first key exclusively (attempt.ts), so that should be one which is written anyway. Any other
+  // transaction may be sent again through an older member, which has to find the same home.
+  const [first] = isInteractive === true ? operations : [];
+  if (first !== undefined) yield sharedUse(first.bucket ?? ownBucket, first.key, Wanted.nothing);
   for (const condition of conditions) {
     const use = sharedUse(
       condition.bucket ?? ownBucket,

@@ -87,7 +87,7 @@ export class Draft {
     this.#checkSize();
   }
 
-  /** As `InteractiveTransaction.execute`. `onWrite` gets each key that may change. Throws TOO_LARGE. */
+  /** As `InteractiveTransaction.execute`. `onWrite` gets each key that has changed. Throws TOO_LARGE. */
   *execute(
     bucket: string,
     groups: readonly Transaction[],
@@ -121,7 +121,6 @@ export class Draft {
     const { coordinator } = this.#host;
     if (operation.kind === "read")
       return yield* executeWithPages({ ...this.#host, account: this.#account }, this.overlay, bucket, operation);
-    for (const key of keysOf(bucket, operation)) onWrite(key);
     const { expiryMs, key } = operation;
     const ref = coordinator.buckets.ref(bucket);
     const isPast = expiryMs !== 0 && expiryMs <= coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
@@ -131,6 +130,7 @@ export class Draft {
       bucket,
       isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation,
     );
+    for (const one of keysOf(bucket, operation)) if (this.overlay.hasWritten(one.bucket, one.key)) onWrite(one);
     this.#checkSize();
     return result;
   }

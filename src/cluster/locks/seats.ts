@@ -43,7 +43,7 @@ export class Seats<Occupant> {
   /** The seat that is reserved for an operation. Reads and the steps of a two-phase commit have none. */
   find(source: number, { hashes, areExclusive, lock }: Claim): Seat<Occupant> | null {
     const seats = this.#empty.get(source);
-    if (seats === undefined || lock !== null || areExclusive[0] !== true) return null;
+    if (seats === undefined || lock !== null || !areExclusive.includes(true)) return null;
     return seats.values().find(({ hash }) => hashes.includes(hash)) ?? null;
   }
 
