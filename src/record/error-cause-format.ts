@@ -12,6 +12,8 @@ export const CAUSED = {
   notBuilt: errorResult("UNAVAILABLE", "the hashes of the bucket are being rebuilt; it is safe to retry"),
   /** The bucket's entry in the catalog has the mark `isArriving`. */
   switching: errorResult("UNAVAILABLE", "the bucket is being switched to its new shards; nothing was done"),
+  /** A lock or a hold would have to wait for a delayed operation of its connection (cluster/locks/lock-gate.ts). */
+  followsDelayed: errorResult("UNAVAILABLE", "an earlier write of the connection waits for a lock; nothing was done"),
 } as const satisfies Record<string, ErrorResult>;
 
 export function hasCause(outcome: unknown, cause: keyof typeof CAUSED): boolean {
