@@ -39,7 +39,7 @@ export interface JobEntry {
   readonly valueBytes: number;
   /** 0 unless the job is running. */
   readonly leaseEndMs: number;
-  /** The last error in UTF-8. A running job has instead the place where it has waited, until its first renewal. */
+  /** The last error in UTF-8. A running job has instead the place where it has waited, if its renewals name that. */
   readonly note: string;
 }
 

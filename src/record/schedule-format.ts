@@ -3,7 +3,7 @@
  *
  *   key                               value                                    written by
  *   "s" queue 0x00 name               its definition                           clients
- *   "t" queue 0x00 name               its progress, from its first time on     the leader
+ *   "t" queue 0x00 name               its progress, once its timer has moved   the leader
  *   "y" u48 due time queue 0x00 name  nothing: this is its timer               both
  *
  *   definition   u64 everyMs, text cron, text time zone, u32 attempts, first time, and the job's value

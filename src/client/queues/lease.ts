@@ -62,7 +62,7 @@ export class Lease {
       attempt,
       attempts,
       valueBytes: value?.length ?? 0,
-      place: outcome === "returned" ? place : EMPTY_BYTES,
+      place: outcome === "returned" || outcome === "running" ? place : EMPTY_BYTES,
       delayMs,
       error:
         error === null

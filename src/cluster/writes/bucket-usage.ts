@@ -68,6 +68,8 @@ interface Usage {
   /** The result of the last count. Until the first count is complete, its partial result. */
   counted: Amount;
   isCounted: boolean;
+  /** When the last complete count began. */
+  countedMs: number;
   /** The growth since the last complete count began. */
   since: Amount;
   /** The growth since the current count began. */
@@ -256,6 +258,31 @@ export class BucketUsage {
     return { byteCount: left(quota.bytes, "byteCount"), keyCount: left(quota.keys, "keyCount") };
   }
 
+  /** Whether the estimate has reached this share of a quota, or is unknown. */
+  mayHaveUsed(bucket: number, share: number): boolean {
+    const quota = this.#quotas.quotaOf(bucket);
+    if (quota === null) return false;
+    const { isCounted, counted, since } = this.#usageOf(bucket);
+    return !isCounted || this.#parts(quota, counted, since) >= share;
+  }
+
+  /** Whether a count that began after `sinceMs` has found this share used. Until one has ended, it asks for one. */
+  hasUsed(bucket: number, share: number, sinceMs: number): boolean | "counting" {
+    const quota = this.#quotas.quotaOf(bucket);
+    if (quota === null) return false;
+    const usage = this.#usageOf(bucket);
+    if (usage.countedMs >= sinceMs) return this.#parts(quota, usage.counted, NOTHING) >= share;
+    usage.pauseUntilMs = usage.restUntilMs;
+    this.#count(bucket, usage);
+    return "counting";
+  }
+
+  /** Adds the bytes of a write that no quota refuses to the estimate. */
+  noteGrowth(bucket: number, byteCount: number): void {
+    const usage = this.#usages.get(bucket);
+    if (usage !== undefined) for (const amount of [usage.since, usage.underway]) amount.byteCount += byteCount;
+  }
+
   #admitsGroupReads(command: Command, quota: BucketQuota): boolean {
     for (const read of groupReadsIn(command)) {
       const usage = this.#usageOf(command.bucket);
@@ -325,6 +352,7 @@ export class BucketUsage {
       usage = {
         ...{ term, counted: { ...NOTHING }, since: { ...NOTHING }, underway: { ...NOTHING } },
         ...{ isCounted: false, isCounting: false, pauseUntilMs: 0, restUntilMs: 0, consumers: null },
+        countedMs: -Infinity,
         countDeadlineMs: this.#clock.monotonicMs() + COUNT_WAIT_MS,
         isSmall: false,
         countOwedSinceMs: null,
@@ -375,6 +403,7 @@ export class BucketUsage {
       }
       usage.counted = found;
       usage.isCounted = true;
+      usage.countedMs = startedMs;
       usage.isSmall = pageCount <= 1;
       usage.since = { ...usage.underway };
       end();

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { TypedQueue } from "../../../src/client/queues/typed-queue.ts";
 import { bytes, connect, open, PermanentJobError } from "../../../src/embedded.ts";
 import { Jobs } from "../../../src/modules/queues/ports/jobs.ts";
+import { placeKey } from "../../../src/record/job-format.ts";
 import { LEASE_TOKEN_BYTES, TAKE_NAME_BYTES } from "../../../src/wire/queue-format.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { longTest } from "../../scale.ts";
@@ -167,6 +168,16 @@ test("such a job stays apart after a closing worker has given it back", async ()
   await worker.close({ timeoutMs: 0 });
   await reaches(queue, { waiting: 2 });
   expect([(await take(queue, HOUR_MS)).length, (await take(queue, HOUR_MS)).length]).toEqual([1, 0]);
+});
+
+test.each(["", "\x03", "\x02 overwritten"])("an absent job, or one with the place %j, ends no node", async (place) => {
+  await using db = await inMemory();
+  const queue = db.queue("mail");
+  await queue.add(0, { id: "odd" });
+  await db.bucket("queues", { codec: bytes }).put(placeKey("mail", "odd"), Buffer.from(place));
+  const outcomes = [queue.retry("absent"), queue.remove("absent"), queue.retry("odd")];
+  expect(await Promise.all(outcomes)).toEqual([false, false, place === "\x03"]);
+  expect(await queue.remove("odd")).toBe(true);
 });
 
 test("the loop that retries failed jobs ends, although they fail again meanwhile", async () => {

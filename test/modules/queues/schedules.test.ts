@@ -93,6 +93,30 @@ test("a time is skipped while the last job waits, runs or is delayed, and a fail
   await worker.close();
 });
 
+test.each([
+  ["removed", (queue) => queue.unschedule("sweep"), 0],
+  ["replaced", (queue) => queue.schedule("sweep", 2, { everyMs: HOUR_MS }), 2],
+])("a schedule that is %s while its leader prepares a job gives none", async (_, change, keyCount) => {
+  await using db = await inMemory();
+  const queue = db.queue("reports");
+  const { transact } = LeaderSteps.prototype;
+  const [held, ended] = [Promise.withResolvers(), Promise.withResolvers()];
+  using _transact = spyOn(LeaderSteps.prototype, "transact").mockImplementationOnce(function* (transaction) {
+    yield (resume) => held.resolve(resume);
+    try {
+      yield* transact.call(this, transaction);
+    } finally {
+      ended.resolve();
+    }
+  });
+  await queue.schedule("sweep", 1, { everyMs: 10 });
+  const resume = await held.promise;
+  await change(queue);
+  resume();
+  await ended.promise;
+  expect([await queue.counts(), await db.bucket("queues").count()]).toEqual([NONE, keyCount]);
+});
+
 test("the times that pass while the database is closed give one job, when a count asks", async () => {
   using directory = temporaryDirectory();
   using clock = wallClock(Date.parse("2031-01-10T12:00:00Z"));

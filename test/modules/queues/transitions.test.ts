@@ -1,5 +1,6 @@
 /** The life of a job, as a table. */
 import { expect, test } from "bun:test";
+import { AssertionError } from "../../../src/core/assert.ts";
 import { addedJob, isSuspect, jobAfter, stateOf } from "../../../src/modules/queues/node/transitions.ts";
 import { Stage, timedPlace, timeOfPlace } from "../../../src/record/job-format.ts";
 
@@ -51,6 +52,31 @@ test.each([
   ["a failed job can be removed", failed(3, 3), { kind: "removed" }, "gone"],
 ])("%s", (_, job, event, expected) => {
   expect(shown(jobAfter(job, event, NOW))).toBe(expected);
+});
+
+test("a lost lease after an error of the handler counts as a first one", () => {
+  const lose = (job) => jobAfter(jobAfter(job, TAKEN, 0), { kind: "leaseEnded" }, NOW);
+  const once = lose(jobAfter(running(1, 5), { kind: "repeated", error: "E", delayMs: 0 }, NOW));
+  expect([once, lose(once)].map(({ entry }) => isSuspect(entry))).toEqual([false, true]);
+});
+
+test.each([
+  ["waiting", waiting(1, 3), "taken removed"],
+  ["running", running(1, 3), "taken renewed repeated failed returned leaseEnded done removed"],
+  ["failed", failed(3, 3), "retried removed"],
+  ["misplaced", { ...waiting(1, 3), place: "anything" }, "removed"],
+])("a %s job takes only the events of its arrows", (_, job, expected) => {
+  const isTaken = (kind) => {
+    try {
+      jobAfter(job, { ...TAKEN, kind, error: "E", delayMs: 0, former: FORMER }, NOW);
+      return true;
+    } catch (cause) {
+      expect(cause).toBeInstanceOf(AssertionError);
+      return false;
+    }
+  };
+  const kinds = "taken renewed repeated failed returned leaseEnded retried done removed".split(" ");
+  expect(kinds.filter(isTaken).join(" ")).toBe(expected);
 });
 
 test("a new job is delayed until its time", () => {

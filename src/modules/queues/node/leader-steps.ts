@@ -8,7 +8,19 @@ import type { Waiting } from "../../../core/waiting.ts";
 import { CommandType, rangeOf } from "../../../record/command-format.ts";
 import { OK } from "../../../record/result.ts";
 import { encodeTransaction, type Transaction } from "../../../record/transaction-format.ts";
-import { type KeySpan, type Page, pageOf, type StoredValue, scanOf, storedValueOf } from "./job-steps.ts";
+import {
+  inTransactions,
+  type KeySpan,
+  type Move,
+  type Page,
+  pageOf,
+  type StoredValue,
+  scanOf,
+  storedValueOf,
+} from "./job-steps.ts";
+
+/** It looks whether the bucket has been counted after pauses of this share of the time that it has waited. */
+const COUNT_PAUSE = { share: 1 / 4, msMin: 2, msMax: 1_000 };
 
 export class LeaderSteps {
   readonly node: ModuleHost["node"];
@@ -52,5 +64,32 @@ export class LeaderSteps {
     const write = new Write().set(CommandType.transaction, rangeOf(key), rangeOf(encodeTransaction(transaction)));
     write.bucket = this.#bucket;
     yield* awaitedValue((done) => this.#dispatcher.submitOwn(this.#group.shard, write, done));
+  }
+
+  *move(moves: readonly Move[]): Waiting {
+    for (const operations of inTransactions(moves, this.node.commonValueBytesMax))
+      yield* this.transact({ conditions: [], operations });
+  }
+
+  /** False if the bucket has certainly used less than this share of its quotas. It reads nothing. */
+  mayHaveUsed(share: number): boolean {
+    return this.#group.admission?.usage.mayHaveUsed(this.#bucket, share) ?? false;
+  }
+
+  /** Counts the bucket, and returns whether it has used this share of a quota. False if this node leads no longer. */
+  *hasUsed(share: number): Waiting<boolean> {
+    const { time } = this.node;
+    for (const sinceMs = time.monotonicMs(); !this.#group.isFenced(this.#bucket); ) {
+      const verdict = this.#group.admission?.usage.hasUsed(this.#bucket, share, sinceMs) ?? false;
+      if (verdict !== "counting") return verdict;
+      const { share: pauseShare, msMin, msMax } = COUNT_PAUSE;
+      yield (resume) => time.after(Math.min(msMax, msMin + pauseShare * (time.monotonicMs() - sinceMs)), resume);
+    }
+    return false;
+  }
+
+  /** No quota refuses a move, but the error that it stores takes room. */
+  noteGrowth(byteCount: number): void {
+    this.#group.admission?.usage.noteGrowth(this.#bucket, byteCount);
   }
 }

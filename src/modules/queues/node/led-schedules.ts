@@ -1,7 +1,8 @@
 /**
  * The schedules of one bucket at the leader of its shard. When a timer is due, one command adds the job and moves the
  * timer, provided that the schedule is unchanged. So a time gives one job, whichever leaders try it, and a refused
- * command leaves the timer due. Between the times it reads nothing. Main thread only.
+ * command leaves the timer due. Between the times it reads nothing, except that it reviews all timers at its start and
+ * after a clock was set, because those of a calendar may then be late. Main thread only.
  */
 import { byteString, bytesOfString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../../core/errors.ts";
@@ -16,6 +17,7 @@ import {
   encodeProgress,
   type Progress,
   progressKey,
+  type ScheduleTime,
   type ScheduleTimer,
   TIMERS,
   timerKey,
@@ -25,21 +27,40 @@ import { Alarm } from "./alarm.ts";
 import { addOperations, unchanged, unlessPresent, type WriteOperation, writeOf } from "./job-steps.ts";
 import type { LeaderSteps } from "./leader-steps.ts";
 import { RETRY_MS } from "./led-queue.ts";
-import { jobIdOf, nextTimeOf, presentTime, timeAfter } from "./schedule-times.ts";
+import {
+  CLOCK_STEP_MS,
+  correctedTime,
+  jobIdOf,
+  nextTimeOf,
+  presentTime,
+  timeAfter,
+  timerTime,
+} from "./schedule-times.ts";
 import { addedJob } from "./transitions.ts";
 
 /** The schedules that run together. Their values have at most 4 MiB. */
 const PAGE_TIMERS = 64;
+
+interface Review {
+  /** The timers above this key are left. */
+  after: string | null;
+}
 
 export class LedSchedules {
   readonly #steps: LeaderSteps;
   readonly #alarm: Alarm;
   /** No timer is due before this time. */
   #dueMs = 0;
+  #review: Review | null = { after: null };
+  /** The distance between the clocks, and the number of steps of the wall clock, at the last tick. */
+  #aheadMs: number;
+  #stepCount: number;
 
   constructor(steps: LeaderSteps) {
     const { time, settings } = steps.node;
     this.#steps = steps;
+    this.#aheadMs = time.aheadMs;
+    this.#stepCount = time.stepCount;
     this.#alarm = new Alarm(time, {
       nextMs: () => (settings.isReadOnly === true ? Infinity : this.#dueMs),
       work: () => this.#work(),
@@ -61,11 +82,22 @@ export class LedSchedules {
     this.#alarm.set();
   }
 
+  tick(): void {
+    const { aheadMs, stepCount } = this.#steps.node.time;
+    if (Math.abs(aheadMs - this.#aheadMs) > CLOCK_STEP_MS) {
+      this.#review = { after: null };
+      this.noteTimer(0);
+    } else if (stepCount !== this.#stepCount) this.#alarm.set();
+    this.#aheadMs = aheadMs;
+    this.#stepCount = stepCount;
+  }
+
   end(): void {
     this.#alarm.end();
   }
 
   *#work(): Waiting {
+    const review = this.#review;
     this.#dueMs = Infinity;
     const { rows, isCut } = yield* this.#steps.scan({ prefix: TIMERS }, PAGE_TIMERS);
     const nowMs = this.#steps.node.time.wallMs();
@@ -73,6 +105,18 @@ export class LedSchedules {
     const later = rows[due.length];
     this.#dueMs = Math.min(this.#dueMs, later !== undefined ? timerOf(later[0]).dueMs : isCut ? 0 : Infinity);
     yield* runAll(due.map((key) => this.#run(key)));
+    if (review === null) return;
+    const hasOthers = later !== undefined || isCut;
+    if (hasOthers && (yield* this.#reviewPage(review))) this.#dueMs = 0;
+    else if (this.#review === review) this.#review = null;
+  }
+
+  /** Returns whether more timers follow. */
+  *#reviewPage(review: Review): Waiting<boolean> {
+    const { rows, isCut } = yield* this.#steps.scan({ prefix: TIMERS, after: review.after }, PAGE_TIMERS);
+    yield* runAll(rows.map(([key]) => this.#run(key)));
+    if (isCut) review.after = rows.at(-1)![0];
+    return isCut;
   }
 
   *#run(key: string): Waiting {
@@ -83,7 +127,8 @@ export class LedSchedules {
     const definition = stored[0] ? decodeDefinition(stored[0].bytes) : null;
     const progress = stored[1] ? decodeProgress(stored[1].bytes) : null;
     const isCurrent = definition !== null && nextTimeOf(definition, progress).dueMs === timer.dueMs;
-    const operations = isCurrent ? yield* this.#advance(timer, definition, progress) : [];
+    const operations = isCurrent ? yield* this.#writesFor(timer, definition, progress) : [];
+    if (operations === null) return;
     const conditions = names.map((name, at) => unchanged(name, stored[at] ?? null));
     try {
       yield* steps.transact({ conditions, operations: [writeOf(CommandType.delete, key, EMPTY_BYTES), ...operations] });
@@ -93,23 +138,34 @@ export class LedSchedules {
     }
   }
 
-  /** The writes for a time that has come: the next time, and a job unless the last one is unfinished. */
-  *#advance(timer: ScheduleTimer, definition: Definition, progress: Progress | null): Waiting<WriteOperation[]> {
+  /** The writes that replace a timer. Null if it is neither due nor late. */
+  *#writesFor(
+    timer: ScheduleTimer,
+    definition: Definition,
+    progress: Progress | null,
+  ): Waiting<WriteOperation[] | null> {
     const { queue, name, dueMs } = timer;
     const { rule, attempts, first, value } = definition;
-    const lastPlace = progress && (yield* this.#steps.read(placeKey(queue, byteString(progress.lastJob))));
-    const isSkipped = lastPlace !== null && byteString(lastPlace.bytes)[0] !== Stage.failed;
-    const time = nextTimeOf(definition, progress);
-    const next = caught(() => timeAfter(rule, time, presentTime(this.#steps.node.time)));
-    // Only a rule that was written as a plain key can be invalid.
-    if (next instanceof EnvelopeError) return [];
-    const id = jobIdOf(name, time);
-    const lastJob = isSkipped ? progress!.lastJob : bytesOfString(id);
-    const advance = [
+    const now = presentTime(this.#steps.node.time);
+    const setTimer = (next: ScheduleTime, lastJob = progress?.lastJob ?? EMPTY_BYTES): WriteOperation[] => [
       writeOf(CommandType.put, progressKey(timer), encodeProgress({ firstDueMs: first.dueMs, next, lastJob })),
       writeOf(CommandType.put, timerKey(timer, next.dueMs), EMPTY_BYTES),
     ];
-    const job = { queue, id, ...addedJob(dueMs, 0, attempts, value.length) };
-    return isSkipped ? advance : [...advance, unlessPresent(addOperations(job, value))];
+    const time = caught(() => correctedTime(definition, progress, now));
+    // Only a rule that was written as a plain key can be invalid.
+    if (time instanceof EnvelopeError) return [];
+    if (time.dueMs > now.dueMs) {
+      const moved = timerTime(rule, time, now);
+      const isKept = now.dueMs < dueMs && dueMs <= moved.dueMs + CLOCK_STEP_MS;
+      return isKept && moved.wallMs === nextTimeOf(definition, progress).wallMs ? null : setTimer(moved);
+    }
+    const lastPlace = progress && (yield* this.#steps.read(placeKey(queue, byteString(progress.lastJob))));
+    const later = presentTime(this.#steps.node.time);
+    const next = caught(() => timerTime(rule, timeAfter(rule, time, later), later));
+    if (next instanceof EnvelopeError) return [];
+    // The time is skipped while the last job is unfinished.
+    if (lastPlace !== null && byteString(lastPlace.bytes)[0] !== Stage.failed) return setTimer(next);
+    const job = { queue, id: jobIdOf(name, time), ...addedJob(Math.min(dueMs, now.dueMs), 0, attempts, value.length) };
+    return [...setTimer(next, bytesOfString(job.id)), unlessPresent(addOperations(job, value))];
   }
 }

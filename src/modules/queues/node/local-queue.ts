@@ -16,18 +16,17 @@ import { awaited, catching, run, SharedRun, type Waiting } from "../../../core/w
 import { entryKey, Stage, timedPlace } from "../../../record/job-format.ts";
 import { type Done, errorResult, OK, orThrow, type Result } from "../../../record/result.ts";
 import { type FoundJob, jobsIn, type KeySpan, type Page, pageOf, scanOf } from "./job-steps.ts";
-import { DUE_COUNT_MAX } from "./led-queue.ts";
+import { type AwaitedJobs, DUE_COUNT_MAX, PASSED_MAX } from "./led-queue.ts";
 import { isSuspect } from "./transitions.ts";
 
-/** The body of the leader call `awaitJobs`. The answer is the number of due jobs. */
+export const WAIT_CALLS = { any: CallType.awaitJobs, unsuspected: CallType.awaitUnsuspectedJobs } as const;
+/** The body of these leader calls. The answer is the number of due jobs. */
 export const JOB_WAIT = record({ bucket: u32, queue: blob, waitMs: u32 });
 
 /** The time that woken workers have for taking their jobs before further ones are woken. */
 const WAKE_PAUSE_MS = 5;
 /** The most jobs that one scan deals out. */
 const DEALT_MAX = 1024;
-/** The most suspects that it passes on its way to other jobs. */
-const PASSED_MAX = 16_384;
 
 interface ScanOptions {
   readonly account?: MemoryAccount;
@@ -59,8 +58,9 @@ export class LocalQueue {
   /** For the name of each take under way, the repetitions that wait for its end. */
   readonly #takes = new Map<string, (() => void)[]>();
   /** The idle workers, the oldest first. */
-  readonly #waiters = new Set<Done>();
-  #isCalling = false;
+  readonly #waiters = { any: new Set<Done>(), unsuspected: new Set<Done>() };
+  /** The kinds of jobs for which a call to the leader is under way. */
+  readonly #calls = new Set<AwaitedJobs>();
   #isKnownToLeader = false;
 
   constructor(host: ModuleHost, bucket: BucketRef, name: string) {
@@ -70,7 +70,7 @@ export class LocalQueue {
   }
 
   get isIdle(): boolean {
-    return !this.#isCalling && this.#takes.size === 0;
+    return this.#calls.size === 0 && this.#takes.size === 0;
   }
 
   /** The leader may have changed. */
@@ -80,7 +80,7 @@ export class LocalQueue {
 
   /** Makes the leader watch the leases of this queue, even if no worker ever waits. */
   tellLeader(): void {
-    if (!this.#isKnownToLeader) this.#call(0, () => undefined);
+    if (!this.#isKnownToLeader) this.#call("any", 0, () => undefined);
     this.#isKnownToLeader = true;
   }
 
@@ -126,10 +126,10 @@ export class LocalQueue {
   }
 
   /** `done` gets ok when a job may be due, or an error. Returns the function that ends the wait without an answer. */
-  wait(done: Done): () => void {
-    this.#waiters.add(done);
-    if (!this.#isCalling) run(this.#wakeWaiters());
-    return () => this.#waiters.delete(done);
+  wait(done: Done, jobs: AwaitedJobs = "any"): () => void {
+    this.#waiters[jobs].add(done);
+    if (!this.#calls.has(jobs)) run(this.#wakeWaiters(jobs));
+    return () => this.#waiters[jobs].delete(done);
   }
 
   *#deal(): Waiting {
@@ -153,33 +153,33 @@ export class LocalQueue {
     }
   }
 
-  *#wakeWaiters(): Waiting {
+  *#wakeWaiters(jobs: AwaitedJobs): Waiting {
     const { node, dispatcher } = this.#host;
-    this.#isCalling = true;
-    while (this.#waiters.size > 0) {
+    const waiters = this.#waiters[jobs];
+    const wake = (count: number, result: Result): void => {
+      for (const done of [...waiters].slice(0, count)) if (waiters.delete(done)) done(result);
+    };
+    this.#calls.add(jobs);
+    while (waiters.size > 0) {
       const { id } = this.bucket;
-      const result = yield* awaited<Result>((done) => this.#call(node.settings.requestTimeoutMs >>> 1, done));
+      const result = yield* awaited<Result>((done) => this.#call(jobs, node.settings.requestTimeoutMs >>> 1, done));
       const dueCount = result.kind === "integer" ? Number(result.value) : 0;
       if (result.kind === "error" && result.code === "FENCED") {
         // The bucket was emptied, moved or dropped.
         const failure = yield* catching(dispatcher.buckets.lookUp(this.bucket.name));
-        this.#wake(Infinity, failure === undefined ? OK : errorResult(failure.code, failure.message));
-      } else if (result.kind === "error") this.#wake(Infinity, result);
-      else this.#wake(dueCount === DUE_COUNT_MAX || id !== this.bucket.id ? Infinity : dueCount, OK);
-      if (this.#waiters.size > 0) yield (resume) => node.time.after(WAKE_PAUSE_MS, resume);
+        wake(Infinity, failure === undefined ? OK : errorResult(failure.code, failure.message));
+      } else if (result.kind === "error") wake(Infinity, result);
+      else wake(dueCount === DUE_COUNT_MAX || id !== this.bucket.id ? Infinity : dueCount, OK);
+      if (waiters.size > 0) yield (resume) => node.time.after(WAKE_PAUSE_MS, resume);
     }
-    this.#isCalling = false;
+    this.#calls.delete(jobs);
   }
 
-  #wake(count: number, result: Result): void {
-    for (const done of [...this.#waiters].slice(0, count)) if (this.#waiters.delete(done)) done(result);
-  }
-
-  #call(waitMs: number, done: Done): void {
+  #call(jobs: AwaitedJobs, waitMs: number, done: Done): void {
     const { id, shard } = this.bucket;
     if (id === 0) return done(FENCED);
     const body = encodeWhole(JOB_WAIT, { bucket: id, queue: bytesOfString(this.name), waitMs });
-    this.#host.dispatcher.call(shard ?? 0, CallType.awaitJobs, body, done);
+    this.#host.dispatcher.call(shard ?? 0, WAIT_CALLS[jobs], body, done);
   }
 }
 

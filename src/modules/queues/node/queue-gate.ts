@@ -12,6 +12,7 @@ import { type ByteRange, bytesIn, type Command, CommandType } from "../../../rec
 import {
   decodeJobEntry,
   decodeJobMove,
+  type EntryName,
   entryName,
   isEntryKey,
   jobName,
@@ -22,8 +23,9 @@ import { type Done, integerResult } from "../../../record/result.ts";
 import { isTimerKey, TIMERS, timerOf } from "../../../record/schedule-format.ts";
 import { commandsByBucket } from "../../../record/sections-format.ts";
 import { decodeLock } from "../../../record/system/commit-format.ts";
+import { FailedJobs } from "./failed-jobs.ts";
 import { LeaderSteps } from "./leader-steps.ts";
-import { LedQueue } from "./led-queue.ts";
+import { type AwaitedJobs, LedQueue } from "./led-queue.ts";
 import { LedSchedules } from "./led-schedules.ts";
 
 /** No queue has this name. A call that names it only asks for the schedules. */
@@ -39,6 +41,7 @@ interface LedBucket {
   readonly steps: LeaderSteps;
   readonly queues: Map<string, LedQueue>;
   readonly schedules: LedSchedules;
+  readonly failedJobs: FailedJobs;
   /** Whether a node has asked about it since the gate last looked. */
   isUsed: boolean;
 }
@@ -56,16 +59,18 @@ export class QueueGate implements Gate {
   }
 
   /** See `LedQueue.wait`. */
-  wait(bucket: number, queue: string, waitMs: number, answer: Done): void {
+  wait(bucket: number, queue: string, awaited: AwaitedJobs, waitMs: number, answer: Done): void {
     const led = this.buckets.getOrInsertComputed(bucket, () => {
       const steps = new LeaderSteps(this.#host, this.#group, bucket);
-      return { steps, queues: new Map(), schedules: new LedSchedules(steps), isUsed: true };
+      const schedules = new LedSchedules(steps);
+      return { steps, queues: new Map(), schedules, failedJobs: new FailedJobs(steps), isUsed: true };
     });
     led.isUsed = true;
     if (queue === WHOLE_BUCKET) return answer(integerResult(0));
     this.#graceEndMs ??= this.#host.node.time.wallMs() + GRACE_MS;
     const graceEndMs = this.#graceEndMs;
-    led.queues.getOrInsertComputed(queue, () => new LedQueue(led.steps, queue, graceEndMs)).wait(waitMs, answer);
+    const ledQueue = led.queues.getOrInsertComputed(queue, () => new LedQueue(led.steps, queue, graceEndMs));
+    ledQueue.wait(awaited, waitMs, answer);
   }
 
   mustWait(): boolean {
@@ -87,7 +92,7 @@ export class QueueGate implements Gate {
     for (const { type, key, value } of plainCommands(write)) {
       if (type === CommandType.moveJob) {
         const { to, entry } = decodeJobMove(stringIn(value));
-        if (to !== "") this.#note(write.bucket, jobName(stringIn(key)).queue, to, entry);
+        if (to !== "") this.#note(write.bucket, jobName(stringIn(key)), to, entry);
       } else if (type !== CommandType.delete && isWatched(key.bytes, key.start))
         this.#notePut(write.bucket, stringIn(key), stringIn(value));
     }
@@ -101,6 +106,10 @@ export class QueueGate implements Gate {
   /** With `removesUnused`, it also forgets the queues and buckets that have been unused since the last such call. */
   tick(removesUnused: boolean): void {
     this.#remove((_, bucket) => this.#group.isFenced(bucket));
+    for (const { schedules, failedJobs } of this.buckets.values()) {
+      schedules.tick();
+      failedJobs.tick();
+    }
     if (!removesUnused) return;
     for (const { queues } of this.buckets.values()) {
       for (const [name, queue] of queues) {
@@ -114,20 +123,22 @@ export class QueueGate implements Gate {
 
   #notePut(bucket: number, key: string, entry: string): void {
     if (key[0] === TIMERS) return this.buckets.get(bucket)?.schedules.noteTimer(timerOf(key).dueMs);
-    const { queue, place } = entryName(key);
-    this.#note(bucket, queue, place, entry);
+    const name = entryName(key);
+    this.#note(bucket, name, name.place, entry);
   }
 
-  #note(bucket: number, queue: string, place: string, entry: string): void {
+  #note(bucket: number, { queue, id }: Omit<EntryName, "place">, place: string, entry: string): void {
     const led = this.buckets.get(bucket)?.queues.get(queue);
     if (place[0] === Stage.waiting) led?.noteDue(timeOfPlace(place));
     else if (place[0] === Stage.running) led?.noteLease(decodeJobEntry(entry).leaseEndMs);
+    else this.buckets.get(bucket)?.failedJobs.noteFailure(queue, id, entry.length);
   }
 
   #remove(isOver: (led: LedBucket, bucket: number) => boolean): void {
     const ended: LedBucket[] = [];
     for (const [bucket, led] of this.buckets) if (isOver(led, bucket) && this.buckets.delete(bucket)) ended.push(led);
-    for (const { queues, schedules } of ended) for (const part of [schedules, ...queues.values()]) part.end();
+    for (const { queues, schedules, failedJobs } of ended)
+      for (const part of [schedules, failedJobs, ...queues.values()]) part.end();
   }
 }
 

@@ -31,12 +31,13 @@ import {
   jobsIn,
   type KeySpan,
   type Move,
+  moveOf,
   moveOperation,
   type StoredValue,
   storedValueOf,
 } from "../node/job-steps.ts";
 import type { LocalQueue } from "../node/local-queue.ts";
-import { jobAfter, stateOf } from "../node/transitions.ts";
+import { stateOf } from "../node/transitions.ts";
 import { NodeQueues } from "../node.ts";
 import { decodeListCursor, encodeListCursor, type ListBounds } from "./list-cursor.ts";
 import { SuspectSlot } from "./suspect-slot.ts";
@@ -44,6 +45,8 @@ import { SuspectSlot } from "./suspect-slot.ts";
 const NO_JOBS: JobCounts = { waiting: 0, delayed: 0, running: 0, failed: 0 };
 /** The stamps of a shard may be this far ahead of the time of a node. */
 const STAMP_LEAD_MS_MAX = 1_000;
+/** Longer than any place, so a move from it changes nothing. */
+const NO_PLACE = "\x00".repeat(PLACE_BYTES + 1);
 const SUSPECT_SLOTS = new WeakMap<Ordering, SuspectSlot>();
 
 export interface JobPage {
@@ -147,12 +150,12 @@ export class Jobs {
       place !== null && (change === "remove" || place[0] === Stage.failed);
     const valueBytes = job?.value?.length ?? 0;
     const entry = { attempt: job?.attempt ?? 0, attempts: job?.attempts ?? 0, valueBytes, leaseEndMs: 0, note: "" };
-    const to = jobAfter(
-      { place: place ?? "", entry },
-      { kind: change === "retry" ? "retried" : "removed" },
-      this.node.nowMs,
+    const event = { kind: change === "retry" ? "retried" : "removed" } as const;
+    const move = moveOperation(
+      place !== null && isConcerned(place)
+        ? moveOf({ queue, id, place, entry }, event, this.node.nowMs)
+        : { queue, id, from: NO_PLACE, to: null },
     );
-    const move = moveOperation({ queue, id, from: isConcerned(place) ? place! : "", to });
     const look = { kind: "read", key: bytesOfString(placeKey(queue, id)), metadataOnly: false } as const;
     const [moved, present] = yield* this.transact({ conditions: [], operations: [move, look] }, once);
     if (moved?.kind !== "nil") return true;

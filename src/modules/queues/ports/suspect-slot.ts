@@ -1,7 +1,7 @@
 /**
- * Jobs that run in one process lose their leases together if one of them kills or blocks it. After a second loss they
- * are all *suspects* (transitions.ts), and a connection gets only one suspect at a time, over all its queues. So only
- * the job that causes the losses uses up its attempts. Other jobs pass the suspects.
+ * Jobs that run in one process lose their leases together if one of them kills or blocks it. After two losses in a
+ * row they are all *suspects* (transitions.ts), and a connection gets only one suspect at a time, over all its queues.
+ * So only the job that causes the losses uses up its attempts. Other jobs pass the suspects.
  *
  * The node keeps this state, so it holds for the workers of every release. A new connection begins with a free slot.
  * The client extends the rule to all its connections (client/queues/held-suspect.ts). Main thread only.

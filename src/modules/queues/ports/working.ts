@@ -10,7 +10,7 @@ import { invalidArgument } from "../../../core/errors.ts";
 import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { CommandType } from "../../../record/command-format.ts";
-import { entryKey, placeKey, Stage, valueKey } from "../../../record/job-format.ts";
+import { entryKey, PLACE_BYTES, placeKey, Stage, valueKey } from "../../../record/job-format.ts";
 import {
   JOB_ERROR_BYTES_MAX,
   JOB_ID_BYTES_MAX,
@@ -152,7 +152,8 @@ function* moveAll(of: Jobs, asked: Exchange, wanted: readonly FoundJob[], arrive
 function reportedMove(queue: string, report: JobReport, nowMs: number, leaseMs: number): Move {
   const { attempt, attempts, valueBytes } = report;
   const id = byteString(report.id.subarray(0, JOB_ID_BYTES_MAX));
-  const entry = { attempt, attempts, valueBytes, leaseEndMs: 0, note: "" };
+  const note = byteString(report.place.subarray(0, PLACE_BYTES));
+  const entry = { attempt, attempts, valueBytes, leaseEndMs: 0, note };
   return moveOf({ queue, id, place: leasePlace(report.token), entry }, eventOf(report, leaseMs), nowMs);
 }
 
