@@ -4,6 +4,7 @@ import { Scheduler } from "../../../src/sim/world/scheduler.ts";
 import { EPOCH_MS } from "../../../src/sim/world/sim-clock.ts";
 import { jobs } from "./loads/jobs.ts";
 import { lateLeases } from "./loads/late-leases.ts";
+import { lateReports } from "./loads/late-reports.ts";
 import { messages } from "./loads/messages.ts";
 import { pops } from "./loads/pops.ts";
 import { schedules } from "./loads/schedules.ts";
@@ -14,7 +15,17 @@ import { END_MS_MAX, Run, sleep } from "./run.ts";
 import { SimulatedRuntime } from "./simulated-runtime.ts";
 import { type Load, Stage } from "./stage.ts";
 
-const LOADS: Record<string, Load> = { writes, transactions, jobs, lateLeases, schedules, pops, watches, messages };
+const LOADS: Record<string, Load> = {
+  writes,
+  transactions,
+  jobs,
+  lateLeases,
+  lateReports,
+  schedules,
+  pops,
+  watches,
+  messages,
+};
 const RUN_MS_MAX = 200_000;
 /** The clocks of the programs stay below the year 2109, up to which the ids of jobs follow them. */
 const CLOCK_SEEDS = 10_000_000;

@@ -45,7 +45,7 @@ export class Faults {
 
   readonly #ofProgram: Record<string, (program: Program, ms: number) => void> = {
     "a program is paused": (program, ms) => program.process.pauseUntil(this.#run.nowMs + ms),
-    "a program is cut off": (program, ms) => this.#cutOff(program, ms),
+    "a program is cut off": (program, ms) => program.cutOff(ms),
     "all connections of a program go silent": ({ links }) => {
       for (const link of links) link.requests.isLost = link.answers.isLost = true;
     },
@@ -64,8 +64,7 @@ export class Faults {
   readonly #aimed: Record<string, (aim: Aim) => void> = {
     ...this.#mild,
     "an answer never comes": ({ link }) => (link.answers.isLost = true),
-    "an answer is lost before an outage": ({ program, link, ms }) =>
-      this.#loseAnswers(link, () => this.#cutOff(program, ms)),
+    "an answer is lost before an outage": ({ program, link, ms }) => this.#loseAnswers(link, () => program.cutOff(ms)),
     "an answer is late": ({ link, ms }) => link.answers.hold(ms),
     "a request is late": ({ link, ms }) => link.requests.hold(ms),
     "a request outlives its connection": ({ link, ms }) => {
@@ -182,11 +181,6 @@ export class Faults {
   #loseAnswers(link: Link, end: () => void): void {
     link.answers.isLost = true;
     this.#later(2 * EXECUTION_MS, end);
-  }
-
-  #cutOff(program: Program, ms: number): void {
-    program.awayUntilMs = Math.max(program.awayUntilMs, this.#run.nowMs + ms);
-    for (const link of program.links) link.cut();
   }
 
   /** After a power cut, the programs are not told that their connections have ended before the node is back. */

@@ -5,10 +5,12 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { EventEmitter } from "node:events";
 import { checksum } from "../../../src/client/transport/socket-channel.ts";
+import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import type { ConnectionHandler } from "../../../src/env/network.ts";
 import { SOCKET } from "../../../src/sim/bank/sim-port.ts";
 import type { SimProcess } from "../../../src/sim/world/scheduler.ts";
-import { BINARY_MAGIC, BinaryFrameReader } from "../../../src/wire/binary-format.ts";
+import { BINARY_MAGIC, BinaryFrameReader, beginBinaryFrame, endBinaryFrame } from "../../../src/wire/binary-format.ts";
+import { type BinaryReply, encodeReply, ReplyType } from "../../../src/wire/binary-reply-format.ts";
 import { RequestType } from "../../../src/wire/binary-request-format.ts";
 import type { Run } from "./run.ts";
 
@@ -46,7 +48,7 @@ export interface LinkOwner {
   /** The links that are open at the program's end. */
   readonly links: Set<Link>;
   /** Called before a request leaves, so that a fault can be aimed at it. */
-  onRequest(link: Link, type: string): void;
+  onRequest(link: Link, type: string, id: number): void;
 }
 
 export class Link {
@@ -106,6 +108,15 @@ export class Link {
     this.#close(DELAY_MS.min);
   }
 
+  /** The program gets this answer at once, in place of one that is lost. */
+  answer(id: number, reply: BinaryReply): void {
+    const writer = new ByteWriter();
+    const start = beginBinaryFrame(writer, ReplyType[reply.type], id);
+    encodeReply(reply, writer);
+    endBinaryFrame(writer, start, checksum);
+    this.#emit(0, "data", writer.written());
+  }
+
   #close(noticeMs: number): void {
     if (!this.#owner.links.delete(this)) return;
     this.answers.isLost = true;
@@ -123,7 +134,7 @@ export class Link {
     this.#hasGreeted = true;
     for (let frame = this.#frames.next(); frame !== null; frame = this.#frames.next()) {
       const type = REQUEST_NAMES.get(frame.type)!;
-      if (!this.isBroken) this.#owner.onRequest(this, type);
+      if (!this.isBroken) this.#owner.onRequest(this, type, frame.requestId);
       if (!this.requests.isLost) this.#unanswered.set(frame.requestId, type);
     }
     if (!this.requests.isLost) this.#atNode(() => this.#handler!.onData(bytes));

@@ -106,6 +106,11 @@ export class Program implements LinkOwner {
     for (const link of this.links) link.cut();
   }
 
+  cutOff(ms: number): void {
+    this.awayUntilMs = Math.max(this.awayUntilMs, this.#run.nowMs + ms);
+    for (const link of this.links) link.cut();
+  }
+
   /** Whether a pause or a kill excuses that its timers were late. */
   wasStoppedSince(ms: number): boolean {
     return !this.process.alive || this.process.pausedUntilMs >= ms;

@@ -115,6 +115,16 @@ export const PLANTED_CLIENT_BUGS = {
     'isRepeatable ? { kind: "again", inDoubt: true',
     'isRepeatable ? { kind: "again", inDoubt: false',
   ),
+  "the client has no doubt after a node's unknown outcome": bug(
+    "transport/retry-policy.ts",
+    '"SESSION_GONE" ? { kind: "again", inDoubt: true',
+    '"SESSION_GONE" ? { kind: "again", inDoubt: false',
+  ),
+  "the client's worker drops its reports after a failed request": bug(
+    "queues/queue-worker.ts",
+    "if (this.#isClosing) this.#outcomes.length = 0;",
+    "this.#outcomes.length = 0;",
+  ),
   "the client repeats a write without a session": bug(
     "transport/retrying-caller.ts",
     'call.kind === "read" || claim !== null;',

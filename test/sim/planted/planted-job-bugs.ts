@@ -1,4 +1,4 @@
-/** Mistakes in job queues, which the weather `jobs` must find. */
+/** Mistakes in job queues, which the weather `jobs` or the simulation of the client must find. */
 function bug(file: string, text: string, replacement: string) {
   return {
     changes: [{ file: `src/modules/queues/${file}`, text, replacement }],
@@ -24,4 +24,8 @@ export const PLANTED_JOB_BUGS = {
     '"error") return true;',
   ),
   "a job of a two-phase commit wakes no worker": bug("node/queue-gate.ts", "addedBytes > 0 &&", "false &&"),
+  "a schedule fires without its conditions": {
+    ...bug("node/led-schedules.ts", "steps.transact({ conditions,", "steps.transact({ conditions: [],"),
+    weather: "client",
+  },
 };

@@ -3,6 +3,7 @@
  * schedules of its own, and removes most of them.
  */
 import { PermanentJobError } from "../../../../src/client/errors.ts";
+import { progressKey } from "../../../../src/record/schedule-format.ts";
 import { EPOCH_MS } from "../../../../src/sim/world/sim-clock.ts";
 import { described, GRAIN_MS, type Outcome, type Program } from "../program.ts";
 import { sleep } from "../run.ts";
@@ -12,7 +13,9 @@ import { CREDIT_BUCKET, type JobRun, JobRuns, QUEUE_OPTIONS } from "./job-runs.t
 const QUEUE = "scheduled";
 const CREDITS = "scheduled/";
 const LASTING = "lasting";
-const EVERY_MS = { lasting: 200, own: 1_500 };
+const EVERY_MS = { lasting: 200, own: 1_500, brief: 10 };
+/** No worker runs the jobs of this queue. */
+const BRIEF_QUEUE = "brief";
 
 interface OwnSchedule {
   readonly name: string;
@@ -32,6 +35,7 @@ class ScheduleLoad {
   readonly #times = new Map<string, number[]>();
   /** The ids of the jobs whose handlers always give up. */
   readonly #doomed = new Set<string>();
+  #briefCount = 0;
 
   constructor(stage: Stage) {
     this.#stage = stage;
@@ -49,6 +53,7 @@ class ScheduleLoad {
       Promise.all([
         this.#set(program, LASTING).then(() => run.repeat(2_500, () => this.#set(program, LASTING))),
         run.repeat(1_500, () => this.#useOwn(program)),
+        run.repeat(1_500, () => this.#removeWhileDue(program)),
       ]),
     );
     const overMs = run.nowMs;
@@ -76,6 +81,29 @@ class ScheduleLoad {
     await sleep(random.pick([0, 0, 0, 100, EVERY_MS.own]));
     const queue = program.db.queue(QUEUE);
     own.removal = await program.call("unschedule", own.name, (options) => queue.unschedule(own.name, options));
+  }
+
+  /** The leader of so frequent a schedule is often between its reads and its write, which the removal must prevent. */
+  async #removeWhileDue(program: Program): Promise<void> {
+    const { run, auditor } = this.#stage;
+    const queue = program.db.queue(BRIEF_QUEUE);
+    const name = `brief-${this.#briefCount++}`;
+    const rule = { everyMs: EVERY_MS.brief };
+    const set = await program.call("schedule", name, (options) => queue.schedule(name, null, { ...options, ...rule }));
+    await sleep(run.random.between(1, 3) * EVERY_MS.brief);
+    const remove = () => queue.unschedule(name).then(() => null, String);
+    await run.eventually(remove);
+    // A call with an unknown outcome may still take effect after the removal.
+    if (set.fate !== "done") return;
+    await sleep(10 * EVERY_MS.brief);
+    const key = progressKey({ queue: BRIEF_QUEUE, name });
+    const isLeft = await auditor.start(() =>
+      auditor.db
+        .bucket("queues")
+        .has(key)
+        .catch(() => false),
+    );
+    run.check(!isLeft, `a leader has run the schedule ${name} after its removal`);
   }
 
   async #handle(jobRun: JobRun): Promise<void> {

@@ -3,6 +3,7 @@
  * that replies and reads are in the order of time.
  */
 import type { Bucket, CallOptions } from "../../../../src/client/database.ts";
+import { failure } from "../../../../src/server/binary/replies.ts";
 import { described, type Outcome, type Program, permits } from "../program.ts";
 import { sleep } from "../run.ts";
 import type { Stage } from "../stage.ts";
@@ -14,6 +15,8 @@ const COUNTER = "counter";
 const BURST_SIZE = 140;
 /** The cluster forgets a session of this lifetime during an outage of this length. */
 const FORGETTING_MS = { session: 1_000, outage: 4_000 };
+/** A node needs less than this time to execute a write. */
+const EXECUTION_MS = 50;
 
 /** Each leaves 1 in all its keys, and gives 1 as its result. A second execution changes a key or fails. */
 const WRITES: Record<string, (bucket: Bucket<number>, keys: string[], options: CallOptions) => Promise<unknown>> = {
@@ -48,11 +51,13 @@ class WriteLoad {
     const { run } = this.#stage;
     for (const kind of Object.keys(WRITES)) run.expect(`${kind}: done`, `${kind}: refused`, `${kind}: unknown`);
     run.expect("plain batch: done", "read: done", "writes: open at close", "writes: executed although unknown");
+    run.expect("writes: unknown to their node");
     await Promise.all([
       this.#stage.everywhere((program) => run.repeat(350, () => this.#write(program))),
       this.#stage.everywhere((program) => run.repeat(900, () => this.#useAnyOther(program))),
       run.repeat(4_000, () => this.#visit()),
       this.#outliveSession(),
+      this.#keepDoubt(),
     ]);
     await this.#outliveSilence();
     await this.#audit();
@@ -93,6 +98,29 @@ class WriteLoad {
     faults.order(program, "an answer is lost before an outage", FORGETTING_MS.outage);
     await program.start(() => Promise.all(["increment", "append"].map((kind) => this.#write(program, kind))));
     await program.close();
+  }
+
+  /**
+   * A node answers that the outcome of a write is unknown, as after the loss of its leader, and no repetition reaches a
+   * node. That answer is then the only sign that the write may have been executed.
+   */
+  async #keepDoubt(): Promise<void> {
+    const { run } = this.#stage;
+    const program = this.#stage.newProgram({ timeoutMs: 1_000 });
+    await sleep(run.random.below(2_000));
+    await program.connect();
+    program.onRequest = (link, type, id) => {
+      if (type !== "operation") return;
+      link.answers.isLost = true;
+      run.cluster.scheduler.schedule(EXECUTION_MS, null, () => {
+        run.count("writes: unknown to their node");
+        link.answer(id, failure("UNKNOWN_OUTCOME", "the leader has changed"));
+        program.cutOff(program.settings.timeoutMs);
+      });
+    };
+    if (run.phaseAt(run.nowMs + 2 * program.settings.timeoutMs) === "rough")
+      await program.start(() => this.#write(program, "increment"));
+    program.kill();
   }
 
   /** After the faults, a write must succeed although its first connection has gone silent. */
