@@ -1,7 +1,7 @@
 /**
  * Keeps the failed jobs of schedules from filling a bucket, at the leader of its shard. Once the bucket has used half
- * of a quota, each schedule keeps only its last ones. The removals are moves, which a full quota admits. Nothing is read
- * while the bucket certainly has more room, and nothing is removed by an estimate. Main thread only.
+ * of a quota, each schedule keeps only its last ones. The removals are moves, which a full quota admits. Nothing is
+ * read while the bucket certainly has more room, and nothing is removed by an estimate. Main thread only.
  */
 import { EnvelopeError } from "../../../core/errors.ts";
 import { runCatching, type Waiting } from "../../../core/waiting.ts";

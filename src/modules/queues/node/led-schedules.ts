@@ -1,8 +1,8 @@
 /**
  * The schedules of one bucket at the leader of its shard. When a timer is due, one command adds the job and moves the
  * timer, provided that the schedule is unchanged. So a time gives one job, whichever leaders try it, and a refused
- * command leaves the timer due. Between the times it reads nothing, except that it reviews all timers at its start and
- * after a clock was set, because those of a calendar may then be late. Main thread only.
+ * command leaves the timer due. Between the times it reads nothing, except that it reviews the timers of calendars at
+ * its start and after a clock was set, because they may then be late. Main thread only.
  */
 import { byteString, bytesOfString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../../core/errors.ts";
@@ -14,11 +14,14 @@ import {
   decodeDefinition,
   decodeProgress,
   definitionKey,
+  definitionsPrefix,
   encodeProgress,
   type Progress,
   progressKey,
+  type ScheduleName,
   type ScheduleTime,
   type ScheduleTimer,
+  scheduleName,
   TIMERS,
   timerKey,
   timerOf,
@@ -40,9 +43,10 @@ import { addedJob } from "./transitions.ts";
 
 /** The schedules that run together. Their values have at most 4 MiB. */
 const PAGE_TIMERS = 64;
+const REVIEWED_PAGE_SCHEDULES = 256;
 
 interface Review {
-  /** The timers above this key are left. */
+  /** The definitions above this key are left. */
   after: string | null;
 }
 
@@ -111,12 +115,23 @@ export class LedSchedules {
     else if (this.#review === review) this.#review = null;
   }
 
-  /** Returns whether more timers follow. */
+  /** Returns whether more schedules follow. */
   *#reviewPage(review: Review): Waiting<boolean> {
-    const { rows, isCut } = yield* this.#steps.scan({ prefix: TIMERS, after: review.after }, PAGE_TIMERS);
-    yield* runAll(rows.map(([key]) => this.#run(key)));
+    const span = { prefix: definitionsPrefix(""), after: review.after };
+    const { rows, isCut } = yield* this.#steps.scan(span, REVIEWED_PAGE_SCHEDULES);
+    yield* runAll(
+      rows.map(([key, bytes]) => this.#reviewTimer(scheduleName(key), decodeDefinition(bytesOfString(bytes)))),
+    );
     if (isCut) review.after = rows.at(-1)![0];
     return isCut;
+  }
+
+  *#reviewTimer(schedule: ScheduleName, definition: Definition | null): Waiting {
+    if (definition === null || definition.rule.everyMs > 0) return;
+    const progress = yield* this.#steps.read(progressKey(schedule));
+    const key = timerKey(schedule, nextTimeOf(definition, progress && decodeProgress(progress.bytes)).dueMs);
+    // A restore has not started the schedule before it has loaded the timer.
+    if ((yield* this.#steps.read(key)) !== null) yield* this.#run(key);
   }
 
   *#run(key: string): Waiting {

@@ -24,6 +24,7 @@ async function work(run: Run, program: Program): Promise<void> {
   await run.eventually(() => queue.add(null, { id: "only" }).then(() => null, String));
   const handle = (): void => {
     runCount += 1;
+    for (const link of program.links) link.requests.isLost = true;
     program.cutOff(2 * TIMEOUT_MS);
   };
   queue.work(handle, { onError: () => undefined });
