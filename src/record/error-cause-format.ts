@@ -14,6 +14,8 @@ export const CAUSED = {
   switching: errorResult("UNAVAILABLE", "the bucket is being switched to its new shards; nothing was done"),
   /** A lock or a hold would have to wait for a delayed operation of its connection (cluster/locks/lock-gate.ts). */
   followsDelayed: errorResult("UNAVAILABLE", "an earlier write of the connection waits for a lock; nothing was done"),
+  /** A leader wants two phases instead of sections. No bucket is fenced, but 0.8.0 takes them only after this code. */
+  sectionsDeclined: errorResult("FENCED", "the leader cannot commit to several buckets in one step; nothing was done"),
 } as const satisfies Record<string, ErrorResult>;
 
 export function hasCause(outcome: unknown, cause: keyof typeof CAUSED): boolean {
