@@ -66,7 +66,7 @@ const ARROWS = listsOf({
   console: "proofs tools/diagnostics core cli-replies",
   cli: "indexing proofs client embedded sim node tools wire record core env",
   // The composition of a node, and its settings.
-  node: "indexing core env record engine raft bridge shard wire cluster server tools/diagnostics",
+  node: "indexing core env record engine raft bridge shard wire cluster server",
   embedded: "indexing core env record wire cluster server client node tools/backup",
   "embedded.ts": "embedded tools/salvage client.ts env",
   "main.ts": "cli",

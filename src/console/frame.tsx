@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { otherConsoles } from "../tools/diagnostics/console-links.ts";
-import type { Figures } from "../tools/diagnostics/shard-rows.ts";
+import type { Figures } from "../core/reports/shard-rows.ts";
 import { link, useAddress } from "./address.ts";
 import { ApiError, type Session } from "./api.ts";
 import { useLive } from "./live.ts";

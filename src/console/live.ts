@@ -1,7 +1,7 @@
 /** The figures of the cluster, fetched once a second, with a bounded history for the charts. */
 import { useRef } from "preact/hooks";
 import { type Overview, overviewOf } from "../tools/diagnostics/overview.ts";
-import type { Figures } from "../tools/diagnostics/shard-rows.ts";
+import type { Figures } from "../core/reports/shard-rows.ts";
 import { get } from "./api.ts";
 import { type Loaded, useLoaded } from "./use-loaded.ts";
 

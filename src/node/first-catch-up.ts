@@ -5,8 +5,8 @@
  */
 import type { Clock, Timer } from "../env/clock.ts";
 import type { NodeReports } from "../server/port/node-control.ts";
-import { CATCH_UP_POLL_MS, CatchUp } from "../tools/diagnostics/catch-up.ts";
-import type { Figures } from "../tools/diagnostics/shard-rows.ts";
+import { CATCH_UP_POLL_MS, CatchUp } from "../core/reports/catch-up.ts";
+import type { Figures } from "../core/reports/shard-rows.ts";
 
 const NOT_ASKED = ["The other members have not answered yet."];
 

@@ -1,7 +1,7 @@
 /** What keeps a node from having caught up. Real nodes follow the route in process/members/pods.test.ts. */
 import { expect, test } from "bun:test";
 import { FirstCatchUp } from "../../src/node/first-catch-up.ts";
-import { CatchUp } from "../../src/tools/diagnostics/catch-up.ts";
+import { CatchUp } from "../../src/core/reports/catch-up.ts";
 
 const VOTERS = ["n1", "n2", "n3"];
 

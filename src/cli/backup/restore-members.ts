@@ -6,8 +6,8 @@ import { DEFAULT_REPLICAS } from "../../core/levels.ts";
 import { UNCONFIRMED_RISK } from "../../core/reports/quorum-report.ts";
 import { outcomeOf, withRetries } from "../../env/retries.ts";
 import { unconfirmedDrops } from "../../tools/diagnostics/quorum-findings.ts";
-import { type RingView, ringOf } from "../../tools/diagnostics/ring-view.ts";
-import { type Figures, shardRows } from "../../tools/diagnostics/shard-rows.ts";
+import { type RingView, ringOf } from "../../core/reports/ring-view.ts";
+import { type Figures, shardRows } from "../../core/reports/shard-rows.ts";
 import { replyText } from "../resp/reply.ts";
 import type { Run } from "./run.ts";
 

@@ -5,8 +5,8 @@ import type { RepairStart } from "../../core/reports/quorum-report.ts";
 import { showCount } from "../../core/text/quantities.ts";
 import { visibleJson, visibleLines } from "../../core/text/visible-text.ts";
 import { sumOf } from "../../core/reports/latencies.ts";
-import { runningSweep } from "../../tools/diagnostics/ring-view.ts";
-import { type Figures, figuresOf } from "../../tools/diagnostics/shard-rows.ts";
+import { runningSweep } from "../../core/reports/ring-view.ts";
+import { type Figures, figuresOf } from "../../core/reports/shard-rows.ts";
 import { ProgressLine } from "../progress.ts";
 import { askJson, connectForAdmin } from "./cluster-admin.ts";
 

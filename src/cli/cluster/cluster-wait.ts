@@ -3,8 +3,8 @@ import type { Target } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { showMs } from "../../core/text/quantities.ts";
 import { visibleLines } from "../../core/text/visible-text.ts";
-import { CATCH_UP_POLL_MS, CatchUp } from "../../tools/diagnostics/catch-up.ts";
-import type { Figures } from "../../tools/diagnostics/shard-rows.ts";
+import { CATCH_UP_POLL_MS, CatchUp } from "../../core/reports/catch-up.ts";
+import type { Figures } from "../../core/reports/shard-rows.ts";
 import { RespClient } from "../resp/resp-client.ts";
 import { askJson } from "./cluster-admin.ts";
 

@@ -2,7 +2,7 @@
 import type { Target } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { PARTITION_COUNT } from "../../core/levels.ts";
-import { ringOf } from "../../tools/diagnostics/ring-view.ts";
+import { ringOf } from "../../core/reports/ring-view.ts";
 import { replyText } from "../resp/reply.ts";
 import { RespClient } from "../resp/resp-client.ts";
 

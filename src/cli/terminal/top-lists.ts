@@ -4,7 +4,7 @@ import type { HotKey } from "../../core/reports/key-use-report.ts";
 import { showBytes, showCount, showMs, showPercent, showRate, UNKNOWN } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import type { NamedLoad, NodeRow } from "../../tools/diagnostics/overview.ts";
-import type { ReplicaRow, ShardRow } from "../../tools/diagnostics/shard-rows.ts";
+import type { ReplicaRow, ShardRow } from "../../core/reports/shard-rows.ts";
 import { type Column, List } from "./screen.ts";
 
 function figure<Row>(

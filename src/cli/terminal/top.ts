@@ -6,7 +6,7 @@ import type { RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";
 import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { overviewOf } from "../../tools/diagnostics/overview.ts";
-import type { Figures } from "../../tools/diagnostics/shard-rows.ts";
+import type { Figures } from "../../core/reports/shard-rows.ts";
 import { askJson } from "../cluster/cluster-admin.ts";
 import { connectForReports, isTerminal, printJson, printList } from "./nodes.ts";
 import { hotKeyList, loadList, nodeList, shardList } from "./top-lists.ts";

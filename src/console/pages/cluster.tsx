@@ -8,7 +8,7 @@ import { diagnose } from "../../tools/diagnostics/diagnosis.ts";
 import { noticesIn } from "../../tools/diagnostics/notices.ts";
 import { sumOf } from "../../core/reports/latencies.ts";
 import { isSilent, type NodeRow } from "../../tools/diagnostics/overview.ts";
-import type { ShardRow } from "../../tools/diagnostics/shard-rows.ts";
+import type { ShardRow } from "../../core/reports/shard-rows.ts";
 import type { Unusual } from "../../tools/diagnostics/unusual.ts";
 import { link, type PageProps } from "../address.ts";
 import { historyOf, useDay } from "../day.ts";

@@ -5,7 +5,7 @@ import { PARTITION_COUNT } from "../../core/levels.ts";
 import { showBytes, showCount, showMs, UNKNOWN } from "../../core/text/quantities.ts";
 import { sumOf } from "../../core/reports/latencies.ts";
 import { quorumFindings } from "../../tools/diagnostics/quorum-findings.ts";
-import { HOLDER_TEXTS, type HolderRow, phaseText, type RingView, ringOf } from "../../tools/diagnostics/ring-view.ts";
+import { HOLDER_TEXTS, type HolderRow, phaseText, type RingView, ringOf } from "../../core/reports/ring-view.ts";
 import { link, type PageProps } from "../address.ts";
 import { Choice } from "../parts/forms.tsx";
 import { Badge, Bar, BoldName, Card, Empty, Findings, Name, NameLink, Tiles } from "../parts/layout.tsx";

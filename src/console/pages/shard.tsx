@@ -5,7 +5,7 @@ import type { RingFigures, ShardFigures, StorageFigure } from "../../core/report
 import { showBytes, showCount, showMs, showPercent, UNKNOWN } from "../../core/text/quantities.ts";
 import { perSecond, quantileMs } from "../../core/reports/latencies.ts";
 import { intervalOf, rateIn } from "../../tools/diagnostics/overview.ts";
-import { figuresOf, type ReplicaRow } from "../../tools/diagnostics/shard-rows.ts";
+import { figuresOf, type ReplicaRow } from "../../core/reports/shard-rows.ts";
 import { go, link, type PageProps } from "../address.ts";
 import { type Live, type Sample, withSample } from "../live.ts";
 import { Chart } from "../parts/chart.tsx";

@@ -1,5 +1,5 @@
 /** Where a browser finds the consoles of the other nodes, when its own does not answer. */
-import type { Figures } from "./shard-rows.ts";
+import type { Figures } from "../../core/reports/shard-rows.ts";
 
 const WILDCARDS = ["0.0.0.0", "[::]"];
 

@@ -7,7 +7,7 @@ import { type LinkState, REPEATED_RESTARTS_MIN, RESTARTS_ADVICE } from "../../co
 import type { NodeFigures } from "../../core/reports/node-figures.ts";
 import { showMs } from "../../core/text/quantities.ts";
 import { error, type Finding, type Remark, warning } from "./finding.ts";
-import { type Figures, figuresOf, laggingIn, shardRows, viewsOf } from "./shard-rows.ts";
+import { type Figures, figuresOf, laggingIn, shardRows, viewsOf } from "../../core/reports/shard-rows.ts";
 
 /** Figures are late if they take this much longer than the round trip of their link. */
 const LATE_MS = 250;

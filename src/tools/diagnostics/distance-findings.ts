@@ -2,7 +2,7 @@
 import { advisedElectionMs } from "../../core/settings/election-distance.ts";
 import { showMs } from "../../core/text/quantities.ts";
 import { type Finding, warning } from "./finding.ts";
-import type { Figures } from "./shard-rows.ts";
+import type { Figures } from "../../core/reports/shard-rows.ts";
 
 /** There is at most one finding, for the longest round trip, because all nodes need the same value. */
 export function distanceFindings({ nodes }: Figures): readonly Finding[] {

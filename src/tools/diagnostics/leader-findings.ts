@@ -8,7 +8,7 @@ import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
 import { showCount } from "../../core/text/quantities.ts";
 import { cutPeers } from "./contact.ts";
 import { type Finding, type Remark, warning } from "./finding.ts";
-import { type Figures, figuresOf, laggingIn, shardRows, viewsOf } from "./shard-rows.ts";
+import { type Figures, figuresOf, laggingIn, shardRows, viewsOf } from "../../core/reports/shard-rows.ts";
 
 const HANDICAPS: readonly (readonly [Handicap, reason: string, advice: string])[] = [
   ["restart", "it has just restarted", "It leads again within a minute, if it keeps running."],

@@ -15,7 +15,7 @@ import { stallText } from "./growth-text.ts";
 import { passedOverMembers } from "./leader-findings.ts";
 import { sumOf } from "../../core/reports/latencies.ts";
 import { intervalOf } from "./overview.ts";
-import { type Figures, figuresOf, laggingIn } from "./shard-rows.ts";
+import { type Figures, figuresOf, laggingIn } from "../../core/reports/shard-rows.ts";
 import { MORE_CORES, starvedShare } from "./starvation.ts";
 
 /** A rolling restart of three nodes, with the balancing after it, causes fewer changes in a shard. */

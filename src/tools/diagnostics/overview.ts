@@ -12,7 +12,7 @@ import {
 import { showCount } from "../../core/text/quantities.ts";
 import { perSecond, quantileMs, sumOf } from "../../core/reports/latencies.ts";
 import { contactOf } from "./contact.ts";
-import { type Figures, figuresOf, largest, type ShardRow, shardRows } from "./shard-rows.ts";
+import { type Figures, figuresOf, largest, type ShardRow, shardRows } from "../../core/reports/shard-rows.ts";
 import { wasStarved } from "./starvation.ts";
 
 /** Reads and writes of clients. Rates are null while they are not known, latencies also without operations. */

@@ -4,8 +4,8 @@ import { hintTotals, UNCONFIRMED_RISK } from "../../core/reports/quorum-report.t
 import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
 import { error, type Finding, warning } from "./finding.ts";
 import { EXPORT_COMMAND, IF_REFUSED, START_OR_RECOVER } from "./recovery-steps.ts";
-import type { RingView } from "./ring-view.ts";
-import { type Figures, figuresOf } from "./shard-rows.ts";
+import type { RingView } from "../../core/reports/ring-view.ts";
+import { type Figures, figuresOf } from "../../core/reports/shard-rows.ts";
 
 const HINT_SHARE_MAX = 0.8;
 /** Three quarters of the hour by which clocks may differ. */

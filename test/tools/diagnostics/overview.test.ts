@@ -5,7 +5,7 @@ import { ElectionCounts } from "../../../src/cluster/group/group-state.ts";
 import { withSample } from "../../../src/console/live.ts";
 import { lagReportOf } from "../../../src/core/reports/lag-report.ts";
 import { LATENCY_BOUNDS_MS, STORAGE_FIGURES } from "../../../src/core/reports/node-figures.ts";
-import { CatchUp } from "../../../src/tools/diagnostics/catch-up.ts";
+import { CatchUp } from "../../../src/core/reports/catch-up.ts";
 import { diagnose } from "../../../src/tools/diagnostics/diagnosis.ts";
 import { growthText } from "../../../src/tools/diagnostics/growth-text.ts";
 import { noticesIn } from "../../../src/tools/diagnostics/notices.ts";

@@ -1,7 +1,7 @@
 /** The findings about quorum buckets, from the figures of a healthy ring into which one fault at a time is put. */
 import { expect, test } from "bun:test";
 import { quorumFindings } from "../../../src/tools/diagnostics/quorum-findings.ts";
-import { HOLDER_TEXTS, phaseText, ringOf } from "../../../src/tools/diagnostics/ring-view.ts";
+import { HOLDER_TEXTS, phaseText, ringOf } from "../../../src/core/reports/ring-view.ts";
 import { visibleFigures } from "../../../src/server/monitor/metrics.ts";
 
 const NAMES = ["n1", "n2", "n3"];

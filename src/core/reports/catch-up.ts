@@ -6,10 +6,10 @@
  * A member waits only for its own links and data, because a cluster that can serve must keep ready members. It never
  * waits for a member that is down, nor for work that cannot end without that one.
  */
-import { showShards } from "../../core/reports/lag-report.ts";
-import { type NodeFigures, storesOf } from "../../core/reports/node-figures.ts";
-import { hintTotals } from "../../core/reports/quorum-report.ts";
-import { showCount } from "../../core/text/quantities.ts";
+import { showShards } from "./lag-report.ts";
+import { type NodeFigures, storesOf } from "./node-figures.ts";
+import { hintTotals } from "./quorum-report.ts";
+import { showCount } from "../text/quantities.ts";
 import { ringOf } from "./ring-view.ts";
 import { type Figures, figuresOf, laggingIn, type ShardRow, shardRows, viewsOf } from "./shard-rows.ts";
 

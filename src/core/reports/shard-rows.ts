@@ -1,5 +1,5 @@
 /** The shards of a cluster and their replicas, put together from the reports of all nodes. */
-import type { ClusterReport, NodeFigures, PeerFigures, ShardFigures } from "../../core/reports/node-figures.ts";
+import type { ClusterReport, NodeFigures, PeerFigures, ShardFigures } from "./node-figures.ts";
 
 export type Figures = ClusterReport<NodeFigures>;
 

@@ -1,8 +1,8 @@
 /** The ring of quorum buckets as all nodes together report it, for `cluster status`, `doctor` and the console. */
-import type { NodeQuorumFigures } from "../../core/reports/node-figures.ts";
-import { hintTotals, type QuorumStatus } from "../../core/reports/quorum-report.ts";
-import { showBytes, showCount, showMs, showPercent, UNKNOWN } from "../../core/text/quantities.ts";
-import { sumOf } from "../../core/reports/latencies.ts";
+import type { NodeQuorumFigures } from "./node-figures.ts";
+import { hintTotals, type QuorumStatus } from "./quorum-report.ts";
+import { showBytes, showCount, showMs, showPercent, UNKNOWN } from "../text/quantities.ts";
+import { sumOf } from "./latencies.ts";
 import { type Figures, figuresOf } from "./shard-rows.ts";
 
 /** A member that may have keys. Its own figures are null if it has not reported them. */
