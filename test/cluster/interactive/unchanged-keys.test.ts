@@ -79,9 +79,9 @@ test("repeated attempts share the lock of a key that they have not changed", () 
 
 test("conflicts on other keys cost no more than they do without the shared key", () => {
   const { load } = setUp("SADD k a");
-  const pairs = (client: number): string[] => ["GET own", `GET pair${client >> 1}`, `INCR pair${client >> 1}`];
-  const { waits } = load(pairs);
-  expect(load((client) => ["SADD k a", ...pairs(client)]).waits).toBeLessThan(1.2 * waits);
+  const others = (client: number): string[] => (client < 3 ? ["GET hot", "INCR hot"] : [`INCR own${client}`]);
+  const { waits } = load(others);
+  expect(load((client) => ["SADD k a", ...others(client)]).waits).toBeLessThan(1.2 * waits);
 });
 
 test.each([
