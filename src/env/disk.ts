@@ -74,11 +74,14 @@ export interface SyncOverlap {
   readonly isRunning: boolean;
   /**
    * Runs `work`, starts the syncs that it has begun with `beginSync`, and reports those that have ended. A later call
-   * reports the others. Until then, their files must not be synced or closed.
+   * reports the others. Until then, their files must not be closed, and their `sync` waits for that one first.
    */
   run(work: () => void): void;
-  /** Sleeps for a part of a sync's duration. True if `run` has a sync to report. */
-  wait(): boolean;
+  /**
+   * Sleeps for a part of a sync's duration. While no sync is about to end, it does so by `sleep`, which other work may
+   * end early. True if `run` has a sync to report.
+   */
+  wait(sleep: (timeoutMs: number) => void): boolean;
 }
 
 export interface Disk {

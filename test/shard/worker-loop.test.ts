@@ -5,6 +5,7 @@ import { createRingPair, MainRingPort } from "../../src/bridge/ring-port.ts";
 import { decodeReply, decodeShard, encodeRequest } from "../../src/bridge/shard-codec.ts";
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import { ByteReader } from "../../src/core/bytes/byte-reader.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { BlockCache } from "../../src/engine/sstable/block-cache.ts";
 import type { BackgroundSync } from "../../src/env/disk/background-sync.ts";
@@ -13,7 +14,17 @@ import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import type { DataKey } from "../../src/env/disk.ts";
 import { withDataKey } from "../../src/env/encryption/encrypted-disk.ts";
 import { runWorker } from "../../src/shard/worker-loop.ts";
-import { encodeEntry, KIB, put, SILENT, Stamps, TestClock, temporaryDirectory, testOptions } from "./shard-harness.ts";
+import {
+  BUCKET,
+  encodeEntry,
+  KIB,
+  put,
+  SILENT,
+  Stamps,
+  TestClock,
+  temporaryDirectory,
+  testOptions,
+} from "./shard-harness.ts";
 
 const CALLS = ["write", "startSync", "sync"];
 const KEY = { id: new Uint8Array(8).fill(1), secret: new Uint8Array(32).fill(2) };
@@ -31,7 +42,7 @@ class TestWorker {
   readonly #lastIndexes: number[];
   #openedCount = 0;
 
-  /** The worker has measured syncs of `syncMs`, and no time passes while it runs. */
+  /** The worker has measured syncs of `syncMs`. Time passes only while it sleeps in the early part of a sync. */
   constructor(shardCount: number, syncMs: number) {
     this.#lastIndexes = new Array(shardCount).fill(0);
     let nowMs = 0;
@@ -42,6 +53,11 @@ class TestWorker {
       },
       startSync: () => null,
     };
+    const wait = syncs.wait.bind(syncs);
+    syncs.wait = () =>
+      wait((timeoutMs) => {
+        nowMs += timeoutMs;
+      });
     for (let i = 0; i < 4; i++) syncs.run(() => syncs.begin(measured, () => undefined));
     this.#disk.syncs = syncs;
     this.#disk.open = (path, mode) => this.#recorded(RealDisk.prototype.open.call(this.#disk, path, mode));
@@ -51,6 +67,11 @@ class TestWorker {
     const index = ++this.#lastIndexes[shard];
     const entries = [encodeEntry(index, 1, [put("key", "value")], this.#stamps)];
     this.#send(shard, { type: "append", entries, commitIndex: 0, applyThrough: index, wantResults: true });
+  }
+
+  read(shard: number, minIndex: number): void {
+    const read = { type: "get", bucket: BUCKET, key: utf8("key"), metadataOnly: false };
+    this.#send(shard, { type: "read", requestId: 1, minIndex, nowMs: 0, reservationBytes: KIB, read });
   }
 
   stop(shard: number): void {
@@ -132,8 +153,8 @@ onLinux.each([
   ]);
 });
 
-test("a worker with one shard syncs on its own thread", () => {
-  expect(new TestWorker(1, 3).runOneTurn().slice(0, 3)).toEqual(["write 0", "sync 0", "persisted 0"]);
+test("a worker with one shard makes a fast sync on its own thread", () => {
+  expect(new TestWorker(1, 0.2).runOneTurn().slice(0, 3)).toEqual(["write 0", "sync 0", "persisted 0"]);
 });
 
 onLinux.each([0.2, 3])("a failed sync of %d ms ends only its own shard, which acknowledges nothing", (syncMs) => {
@@ -176,4 +197,27 @@ onLinux("during a slow sync the other shards work, and its own shard takes its r
   expect(during.filter((event) => event.endsWith(" 0"))).toEqual(["write 0", "startSync 0"]);
   expect(repliesOf(1, during)).toEqual(["persisted", "applied"]);
   expect(repliesOf(0, events)).toEqual(["persisted", "applied", "persisted", "applied", "stopped"]);
+});
+
+onLinux.each([1, 2])("with %d shards on its worker, a shard answers a read during its slow sync", (shardCount) => {
+  const worker = new TestWorker(shardCount, 3);
+  let waitCount = 0;
+  worker.intercept = (_, sync) => ({
+    ...sync,
+    hasEnded() {
+      worker.takeReplies();
+      return worker.events.includes("readResult 0");
+    },
+    wait() {
+      expect(++waitCount).toBeLessThan(1000);
+      if (waitCount > 1) return;
+      worker.append(0);
+      worker.read(0, 0);
+      worker.read(0, 2);
+      for (let shard = 0; shard < shardCount; shard++) worker.stop(shard);
+    },
+  });
+  worker.append(0);
+  const replies = repliesOf(0, worker.run());
+  expect(replies).toEqual(["readResult", "persisted", "applied", "persisted", "readResult", "applied", "stopped"]);
 });

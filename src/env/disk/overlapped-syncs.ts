@@ -18,8 +18,14 @@ import type { BackgroundSync } from "./background-sync.ts";
 const HANDOFF_MS = 0.05;
 /** From this duration on, that way adds little to a sync. */
 const SLOW_MS = 30 * HANDOFF_MS;
-/** A thread that waits for a slow sync looks for other work so often. Nothing can wake it earlier. */
-const LOOKS_PER_SYNC = 8;
+/**
+ * A thread cannot wait for a sync and for other work at once. For this share of the usual duration it waits for other
+ * work, and then for the sync. A sync that ends earlier shortens the usual duration.
+ */
+const EARLY_SHARE = 0.75;
+/** In the early part it looks at the sync so often, and afterwards it looks for other work at this interval. */
+const LOOKS_PER_SYNC = 4;
+const LATE_LOOK_MS = 0.15;
 /** After this time the thread blocks, so that a hung disk shows as a hung thread (bridge/pulse.ts). */
 const BACKGROUND_MS_MAX = 100;
 
@@ -76,8 +82,13 @@ export class OverlappedSyncs implements SyncOverlap {
     }
   }
 
-  wait(): boolean {
-    this.#running[0]?.background.wait(Math.min(this.#syncMs, BACKGROUND_MS_MAX) / LOOKS_PER_SYNC);
+  wait(sleep: (timeoutMs: number) => void): boolean {
+    const oldest = this.#running[0];
+    if (oldest === undefined) return false;
+    const usualMs = Math.min(this.#syncMs, BACKGROUND_MS_MAX);
+    const earlyMs = oldest.begunMs + EARLY_SHARE * usualMs - this.#monotonicMs();
+    if (earlyMs > LATE_LOOK_MS) sleep(Math.min(earlyMs, usualMs / LOOKS_PER_SYNC));
+    else oldest.background.wait(LATE_LOOK_MS);
     return this.#running.some((sync) => this.#isDue(sync));
   }
 

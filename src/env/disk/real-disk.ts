@@ -211,7 +211,7 @@ class RealFile implements DiskFile, SyncedFile {
   protected fd: number;
   protected syncFailure: EnvelopeError | null = null;
   readonly #syncs: OverlappedSyncs;
-  #hasBackgroundSync = false;
+  #background: BackgroundSync | null = null;
   #writebackEnd = 0;
 
   constructor(path: string, fd: number, syncs: OverlappedSyncs) {
@@ -253,6 +253,7 @@ class RealFile implements DiskFile, SyncedFile {
   }
 
   sync(): void {
+    this.#finishBackgroundSync();
     this.#syncBy(() => fdatasyncSync(this.fd));
   }
 
@@ -264,12 +265,21 @@ class RealFile implements DiskFile, SyncedFile {
     this.#assertNoBackgroundSync();
     const background = this.syncFailure === null ? startBackgroundSync(this.fd) : null;
     if (background === null) return null;
-    this.#hasBackgroundSync = true;
-    const finish = (): void => {
-      this.#hasBackgroundSync = false;
-      this.#syncBy(background.finish);
+    this.#background = background;
+    // `sync` may have finished it, and its request may serve another file by now.
+    const isRunning = (): boolean => this.#background === background;
+    return {
+      hasEnded: () => !isRunning() || background.hasEnded(),
+      wait: (timeoutMs) => (isRunning() ? background.wait(timeoutMs) : undefined),
+      finish: () => this.#finishBackgroundSync(),
     };
-    return { ...background, finish };
+  }
+
+  /** Throws the failure of any earlier sync. */
+  #finishBackgroundSync(): void {
+    const background = this.#background;
+    this.#background = null;
+    this.#syncBy(() => background?.finish());
   }
 
   startWriteback(end: number): void {
@@ -296,7 +306,6 @@ class RealFile implements DiskFile, SyncedFile {
   }
 
   #syncBy(systemCall: () => void): void {
-    this.#assertNoBackgroundSync();
     if (this.syncFailure !== null) throw this.syncFailure;
     try {
       systemCall();
@@ -307,7 +316,7 @@ class RealFile implements DiskFile, SyncedFile {
   }
 
   #assertNoBackgroundSync(): void {
-    assert(!this.#hasBackgroundSync, "a file is neither synced nor closed during its background sync");
+    assert(this.#background === null, "a file has one background sync at a time, and is not closed during it");
   }
 }
 

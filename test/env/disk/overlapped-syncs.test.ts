@@ -34,6 +34,13 @@ function measuredDisk(syncMs: number) {
     nowMs: 0,
     syncMs,
     syncs,
+    /** The time for which other work could have woken the thread. */
+    sleptMs: 0,
+    wait: () =>
+      syncs.wait((timeoutMs) => {
+        disk.nowMs += timeoutMs;
+        disk.sleptMs += timeoutMs;
+      }),
     /** Begins a sync for each letter, and returns the calls that follow. */
     run(names: string): string {
       calls.length = 0;
@@ -60,11 +67,44 @@ test("fast syncs overlap and end within the call, with one sync for each file", 
 test("slow syncs leave the thread free, and each is reported when it has ended", () => {
   const disk = measuredDisk(4);
   expect(disk.run("a")).toBe("start a");
-  expect([disk.syncs.wait(), disk.syncs.wait()]).toEqual([false, false]);
+  expect([disk.wait(), disk.wait()]).toEqual([false, false]);
   expect(disk.run("b")).toBe("start b");
-  while (!disk.syncs.wait());
+  while (!disk.wait());
   expect(disk.run("")).toBe("finish a,done a");
   expect(disk.syncs.isRunning).toBe(true);
+});
+
+test("other work can wake the thread during most of a slow sync, whose end is noticed at once", () => {
+  const disk = measuredDisk(8);
+  const begunMs = disk.nowMs;
+  disk.run("a");
+  while (!disk.wait());
+  expect([disk.sleptMs, disk.nowMs - begunMs]).toEqual([6, 8]);
+});
+
+test("after the disk has become fast, syncs return to the calling thread", () => {
+  const disk = measuredDisk(80);
+  disk.syncMs = 0.2;
+  for (let i = 0; i < 3; i++) {
+    expect(disk.run("a")).toBe("start a");
+    while (!disk.wait());
+    disk.run("");
+  }
+  expect(disk.run("a")).toBe("sync a,done a");
+});
+
+test.skipIf(process.platform !== "linux")("a sync on the thread first ends the one in the background", () => {
+  const directory = temporaryDirectory();
+  const disk = new RealDisk();
+  const [sound, failing] = [disk.open(`${directory}/a`, "create"), disk.open("/dev/full", "write")];
+  const [ofSound, ofFailing] = [sound.startSync(), failing.startSync()];
+  sound.sync();
+  expect(() => failing.sync()).toThrow("EINVAL");
+  expect([ofSound.hasEnded(), ofFailing.hasEnded()]).toEqual([true, true]);
+  ofSound.finish();
+  expect(() => ofFailing.finish()).toThrow("EINVAL");
+  for (const file of [sound, failing]) file.close();
+  rmSync(directory, { recursive: true });
 });
 
 test("a sync that hangs blocks the thread, even if it has other work", () => {
