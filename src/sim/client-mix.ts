@@ -8,6 +8,7 @@ import { CacheClients } from "./clients/cache-clients.ts";
 import { Chronicle } from "./clients/chronicle.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
 import { IndexClients } from "./clients/index-clients.ts";
+import { startOwnWrites } from "./clients/own-writes.ts";
 import { EFFECT_BUCKET, JOB_BUCKET, JobClients } from "./clients/job-clients.ts";
 import { LedgerClients } from "./clients/ledger-clients.ts";
 import { load } from "./clients/loader.ts";
@@ -188,6 +189,7 @@ export function startClientMix(mix: ClientMix, scenario: Scenario, world: Client
   if (mix.hasLoader) tasks.start("loader", [load(tasks)]);
   const quorum = mix.quorumClientCount === 0 ? null : new QuorumClients(tasks, nodes, mix.quorumClientCount);
   if (mix.hasIndexes) tasks.start("indexes", [new IndexClients(new Auditor(tasks, witness)).setUp()]);
+  if (mix.hasIndexes) startOwnWrites(new Auditor(tasks, witness));
   openBranch(tasks, mix);
   const collections = mix.hasCollections ? new CollectionClients(tasks, nodes) : null;
   if (mix.hasIndexes) collections?.indexHashes();

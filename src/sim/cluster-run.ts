@@ -15,6 +15,8 @@ export const WORK = [
   "quorum imports",
   "quorum resets",
   "queries",
+  "reads of own writes",
+  "reads during syncs",
   "vector searches",
   "indexed hashes",
   "collection calls",

@@ -280,6 +280,7 @@ class ClusterSim {
       mergedCount: books.mergedCount,
       work: {
         ...this.#tasks.work,
+        "reads during syncs": this.#nodes.reduce((sum, node) => sum + node.syncingReadCount, 0),
         "installed snapshots": this.#trace.countOf(INSTALLED_MESSAGE),
         "resumed snapshots": this.#trace.countOf(KEPT_FILES_MESSAGE),
         "watched events": this.#watchClients.eventCount,

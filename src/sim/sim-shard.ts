@@ -1,7 +1,7 @@
 /** The production shard of a simulated node, on the node's own thread, with small limits. */
 import { createShardMemory } from "../bridge/shard-memory.ts";
 import { MemtableSet } from "../engine/memtable/memtable-set.ts";
-import type { ShardReply } from "../bridge/shard-protocol.ts";
+import type { DirectShard, ShardReply } from "../bridge/shard-protocol.ts";
 import { SharedState } from "../engine/memtable/shared-state.ts";
 import { DirectLink } from "../cluster/link/direct-link.ts";
 import type { Identity } from "../cluster/members/identity.ts";
@@ -17,6 +17,8 @@ import type { ShardModule } from "../shard/shard-module.ts";
 const KIB = 1024;
 export const SEGMENT_BYTES = 64 * KIB;
 export const VALUE_BYTES_MAX = 16 * KIB;
+/** A sync without entries ends without a reply, so its shard is asked for a turn at this interval. */
+const SYNC_LOOK_MS = 1;
 
 interface SimShardOptions {
   readonly directory: string;
@@ -24,12 +26,14 @@ interface SimShardOptions {
   readonly receiptBytesMax: number;
   readonly sizeFactor: number;
   readonly modules: readonly ShardModule[];
+  /** If present, the shard takes its turns as on a worker. This is called for each answer to a read during a sync. */
+  readonly onSyncingRead: (() => void) | null;
 }
 
 /** All limits are small, so that a short run has rotations, flushes and compactions. */
 export function openSimShard(
   env: Environment,
-  { directory, hasPeers, receiptBytesMax, sizeFactor, modules }: SimShardOptions,
+  { directory, hasPeers, receiptBytesMax, sizeFactor, modules, onSyncingRead }: SimShardOptions,
   identity: Identity,
   shard: number,
   log: NodeLog,
@@ -74,10 +78,53 @@ export function openSimShard(
     scrubIntervalMs: 0,
     receiptBytesMax,
   };
-  const opened = Shard.open({ ...env, blockCache: new BlockCache(64 * KIB), modules }, options, memory, reply);
-  const link = new DirectLink(opened);
+  let turns: WorkerTurns | null = null;
+  const opened = Shard.open({ ...env, blockCache: new BlockCache(64 * KIB), modules }, options, memory, (sent) => {
+    if (turns?.isReading === true && (sent.type === "readResult" || sent.type === "values")) onSyncingRead!();
+    reply(sent);
+  });
+  if (onSyncingRead !== null) turns = new WorkerTurns(opened);
+  const link = new DirectLink(turns ?? opened);
   const state = new SharedState(memory.state);
   const memtables = new MemtableSet(state, memory.arenas);
   const port = { link: watchedLink(link, log), state, memtables, rowCacheBytes: 8 * KIB, steps: link };
   return { shard: opened, port };
+}
+
+/** Calls a shard as shard/worker-loop.ts does, which blocks its thread and so cannot run here. */
+class WorkerTurns implements DirectShard {
+  isReading = false;
+  readonly handle: DirectShard["handle"];
+  readonly #shard: Shard;
+  #hasSkippedTurn = false;
+
+  constructor(shard: Shard) {
+    this.#shard = shard;
+    this.handle = (request) => shard.handle(request);
+  }
+
+  get idleMs(): number {
+    return this.#hasSkippedTurn ? SYNC_LOOK_MS : this.#shard.idleMs;
+  }
+
+  takeAndWrite(): void {
+    this.#hasSkippedTurn = this.#shard.isSyncing;
+    if (this.#hasSkippedTurn) this.#read();
+    else this.#shard.takeAndWrite();
+  }
+
+  applyCommitted(): void {
+    if (!this.#shard.isSyncing) this.#shard.applyCommitted();
+  }
+
+  backgroundStep(): boolean {
+    return this.#shard.isSyncing ? this.#read() : this.#shard.backgroundStep();
+  }
+
+  #read(): boolean {
+    this.isReading = true;
+    const isMore = this.#shard.readDuringSync();
+    this.isReading = false;
+    return isMore;
+  }
 }

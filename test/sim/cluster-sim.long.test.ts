@@ -55,11 +55,17 @@ test("all kinds of client do work in one encrypted cluster, and it breaks no pro
     const { violations, work } = await runClusterSim(seed, "everything");
     expect({ seed, violations }).toEqual({ seed, violations: [] });
     // Buckets move only in the weather `growth`, and evict keys only in `caches`. Faults stay only in `lasting`.
-    // Transfers of snapshots are interrupted on purpose only in `members`.
-    const elsewhere = ["moves", "evictions", "writes under lasting faults", "resumed snapshots"];
+    // Transfers of snapshots are interrupted on purpose only in `members`. Only `indexes` takes turns as a worker does.
+    const elsewhere = ["moves", "evictions", "writes under lasting faults", "resumed snapshots", "reads during syncs"];
     idle = Object.keys(work).filter((kind) => work[kind] === 0 && !elsewhere.includes(kind));
   }
   expect(idle).toEqual([]);
+});
+
+test("shards answer reads during their syncs, and reads see the writes of their connections", async () => {
+  const { violations, work } = await runClusterSim(1, "indexes");
+  expect(violations).toEqual([]);
+  expect(Math.min(work["reads during syncs"], work["reads of own writes"])).toBeGreaterThan(0);
 });
 
 test("a member resumes an interrupted snapshot, and the cluster breaks no promise", async () => {

@@ -14,6 +14,7 @@ import { settingsFrom } from "../../node/config.ts";
 import { PORT_MODULES } from "../../node/port-modules.ts";
 import { type ErrorResult, errorResult, type Result } from "../../record/result.ts";
 import { Access } from "../../server/access/access.ts";
+import type { BinaryServices } from "../../server/binary/binary-session.ts";
 import { ClientPort } from "../../server/client-port.ts";
 import type { NodeControl } from "../../server/port/node-control.ts";
 import type { ClientPortSettings } from "../../server/port/settings.ts";
@@ -68,6 +69,8 @@ interface OpenPort {
 }
 
 const PORTS = new WeakMap<Coordinator, OpenPort>();
+/** The parts of each open port from which a client makes a session of the binary protocol. */
+export const BINARY_SERVICES = new WeakMap<Coordinator, BinaryServices>();
 
 /** Opens the port of a running node, once in each life. */
 export function openPort({ running }: SimNode, tasks: Tasks, scriptStallMs = 50): void {
@@ -92,6 +95,7 @@ export function newPort(node: ClusterNode, settings: Partial<ClientPortSettings>
   const port = new ClientPort(host, { ...SETTINGS, ...settings }, PORT_MODULES);
   node.onTurnEnd(() => port.turnEnded());
   port.scripts.attach(node.questions);
+  BINARY_SERVICES.set(coordinator, port.binary);
   port.listen(SOCKET.remoteAddress);
   return accept;
 }

@@ -343,6 +343,7 @@ export function shapeInWeather(
     ...((weather === "scripts" || ((hasCollections || weather === "failover") && seed % 2 === 0)) && {
       hasExactClocks: true,
     }),
+    ...(weather === "indexes" && seed % 4 !== 0 && { hasWorkerTurns: true }),
     ...(weather === "failover" && seed % 5 === 0 && { receiptBytesMax: FEW_RECEIPTS_BYTES }),
     ...(isPlaced(scenario) && seed % 3 === 0 && { replaceAfterMs: REPLACE_AFTER_MS }),
     ...(weather === "growth" && { finalShardCount: shape.shardCount + 2 }),
