@@ -50,6 +50,8 @@ export interface RespLoad extends Common {
 }
 
 export interface TypedLoad extends Common {
+  /** A write that is sent before each call, on the same connection. The request does not wait for it. */
+  readonly beside?: (db: Database, turn: Turn) => Promise<unknown>;
   /** It returns the value of the shared counter, if there is one. Each attempt of a function calls `attempted`. */
   readonly call: (db: Database, turn: Turn, attempted: () => void) => Promise<number | undefined>;
 }
@@ -94,6 +96,24 @@ const FILLING = Array.from({ length: 40 }, (_, i) => `old${i} 1`).join(" ");
 
 function expectEqual(found: unknown, expected: unknown): undefined {
   if (found !== expected) throw new Error(`a call returned ${found} instead of ${expected}`);
+}
+
+/** Each request sends a write to another bucket without waiting for it, and then reads three documents. */
+function besideWriter(read: (bucket: ReturnType<Database["bucket"]>) => Promise<number>): TypedLoad {
+  return {
+    skips: {
+      reason: "These set-ups differ from a plain one in their writes, which it does not wait for.",
+      has: (setUp) => setUp !== SET_UPS.plain && setUp !== SET_UPS["four shards"],
+    },
+    buckets: ["log"],
+    before: [
+      ["FT.CREATE by ON JSON SCHEMA $.n AS n NUMERIC", "OK"],
+      ['MSET doc1 {"n":1} doc2 {"n":1} doc3 {"n":1}', "OK"],
+    ],
+    beside: (db, { key }) => db.bucket("log").put(key, 1),
+    call: async (db) => expectEqual(await read(db.bucket(BUCKET)), 3),
+    after: (turns) => [["USE log", "OK"], ...hasOwnKeys(turns)],
+  };
 }
 
 export const LOADS: Record<string, Load> = {
@@ -258,6 +278,11 @@ export const LOADS: Record<string, Load> = {
       }),
     after: (turns) => [...hasOwnKeys(turns), ["GET tag", "1"]],
   },
+  "page beside a writer": besideWriter(async (bucket) => (await bucket.find({ where: { n: 1 } })).entries.length),
+  "scan beside a writer": besideWriter(
+    async (bucket) => (await Array.fromAsync(bucket.scan({ prefix: "doc" }))).length,
+  ),
+  "count beside a writer": besideWriter((bucket) => bucket.find({ where: { n: 1 } }).count()),
   "job added and run": {
     isHeavy: true,
     skips: {

@@ -30,6 +30,8 @@ class Trial implements Disposable {
   readonly #load: Load;
   readonly #clients: SimulatedClients;
   readonly #counts: number[] = [];
+  /** The writes beside the requests. */
+  readonly #besides: Promise<unknown>[] = [];
   #checker: SimulatedPeer;
   #requesters: Requester[] = [];
 
@@ -46,7 +48,7 @@ class Trial implements Disposable {
     if (unique !== undefined) cluster.createUniqueIndex(BUCKET, unique);
     this.#checker = cluster.client(place, BUCKET);
     this.#ask([["SET first 1", "OK"], ...before]);
-    const open = () => connectionOf(this.#load, place, cluster, this.#clients);
+    const open = () => connectionOf(this.#load, place, cluster, this.#clients, this.#besides);
     const shared = place === "one connection" ? open() : null;
     const connecting = Array.from({ length: clientCount }, async () => (await (shared ?? open()))());
     this.#requesters = await this.#clients.finish(Promise.all(connecting));
@@ -71,6 +73,10 @@ class Trial implements Disposable {
       });
     });
     await this.#clients.finish(Promise.all(working));
+  }
+
+  async endBesides(): Promise<void> {
+    if (this.#besides.length > 0) await this.#clients.finish(Promise.all(this.#besides));
   }
 
   /** Throws unless each request has taken effect once. */
@@ -104,6 +110,7 @@ export async function measure(cell: Cell, load: Load = LOADS[cell.load]): Promis
     for (let round = 0; round < rounds; round++) await request(round > 0);
   });
   const elapsedMs = cluster.scheduler.nowMs - startMs;
+  await trial.endBesides();
   cluster.maintain("flush");
   const cost = {
     waits: Number(figureText("waits", elapsedMs / SYNC_MS / rounds)),
@@ -150,12 +157,14 @@ async function connectionOf(
   place: Cell["place"],
   cluster: SteadyCluster,
   clients: SimulatedClients,
+  besides: Promise<unknown>[],
 ): Promise<() => Requester> {
   if ("call" in load) {
     const db = await clients.connect(cluster.nodeAt(place));
     // The first write of a client opens its session.
     await db.bucket(BUCKET).put("first", 1);
     return () => async (turn, attempted) => {
+      if (load.beside !== undefined) besides.push(load.beside(db, turn));
       const count = await load.call(db, turn, attempted);
       return count === undefined ? [] : [count];
     };
