@@ -10,6 +10,7 @@ import { placeScratchUnder, scratchDirectory } from "../support/processes.ts";
 import { selectionFrom } from "../support/selection.ts";
 import { figure, printTable } from "../support/table.ts";
 import { APPLICATIONS } from "./application-rows.ts";
+import { ARCHIVE } from "./archive-rows.ts";
 import { COLD } from "./cold-rows.ts";
 import { COLLECTIONS } from "./collection-rows.ts";
 import { HAS_BENCHMARK_PROGRAM } from "./contestant.ts";
@@ -38,6 +39,7 @@ const SUITES = [
   QUEUES,
   APPLICATIONS,
   SHOP,
+  ...ARCHIVE,
   UNCACHED,
   ...ENGINE,
   MEMORY,
@@ -62,9 +64,9 @@ const PEERS: Readonly<Record<string, string | null>> = {
   floor: null,
 };
 
-const README_PEERS = ["valkey", "valkey-replicas", "kvrocks", "postgres"];
+const README_PEERS = ["valkey", "valkey-replicas", "kvrocks", "postgres", "sqlite"];
 
-interface Flags extends Pick<Plan, "seconds" | "scale"> {
+interface Flags extends Pick<Plan, "seconds" | "scale" | "baseline"> {
   readonly rounds?: number;
   readonly only?: string[];
   readonly peers?: string[];
@@ -96,6 +98,7 @@ const flags = new Command("bench compare")
     "a directory on the disk to measure; the data goes into new subfolders, which are removed (default: TMPDIR)",
     writableDirectory,
   )
+  .option("--baseline <checkout>", "another build with its node_modules, as the peer of page-tables", checkout)
   .option("--node-flags <flags>", 'settings of the nodes: "--workers 1"', (text) => text.trim().split(/\s+/))
   .addOption(
     new Option(
@@ -216,6 +219,11 @@ function writableDirectory(text: string): string {
   } catch (cause) {
     throw new InvalidArgumentError(`It must be a writable directory (${(cause as NodeJS.ErrnoException).code}).`);
   }
+}
+
+function checkout(text: string): string {
+  if (existsSync(join(text, "src/main.ts"))) return resolve(text);
+  throw new InvalidArgumentError("It must be a checkout, with src/main.ts.");
 }
 
 function missingProgram(name: string): string | null {

@@ -9,7 +9,7 @@ import { type Figures, type Result, type Row, ratiosOf } from "./row.ts";
 
 const HEAD = "| row | work | EnvelopeDB | best peer | ratio (rounds) | generator |\n|---|---|---|---|---|---|\n";
 
-const README_COLUMNS = ["EnvelopeDB", "Valkey", "Kvrocks", "PostgreSQL"];
+const README_COLUMNS = ["EnvelopeDB", "Valkey", "Kvrocks", "PostgreSQL", "SQLite"];
 export const README_HEAD = `| work | disk | ${README_COLUMNS.join(" | ")} | ratio (rounds) |\n|${"---|".repeat(README_COLUMNS.length + 3)}\n`;
 
 /** The rows that the README shows, in its order, each with a description that needs no other page. */
@@ -21,6 +21,7 @@ export const README_ROWS: Readonly<Record<string, string>> = {
   queue: "jobs of the typed queue, beside BullMQ",
   order: "transactions that store an order and add a job",
   page: "pages of 20 orders, by an index",
+  "bulk-count": "counting 150,000 orders by an index, embedded",
   web: "requests of a web application",
   workers: "jobs of 25 workers in BRPOP",
   "disk-set": "SET, not pipelined",

@@ -41,6 +41,8 @@ export interface Plan {
   readonly scale: number;
   readonly peers: ReadonlySet<string>;
   readonly nodeFlags: readonly string[];
+  /** The checkout of another build, which is the peer of `page-tables`. */
+  readonly baseline?: string;
   readonly speed: SpeedCheck;
 }
 

@@ -81,18 +81,8 @@ export class ShopLoads {
     this.#shop = shop;
   }
 
-  /** Each client awaits one operation after the other. Returns their number and rate, and throws if one fails. */
-  async run(load: LoadName, continues: Continues): Promise<{ count: number; rate: number }> {
-    const startMs = performance.now();
-    let count = 0;
-    const client = async (): Promise<void> => {
-      while (continues(count)) {
-        count++;
-        await this[load]();
-      }
-    };
-    await Promise.all(Array.from({ length: CLIENTS }, client));
-    return { count, rate: (1000 * count) / (performance.now() - startMs) };
+  run(load: LoadName, continues: Continues): Promise<{ count: number; rate: number }> {
+    return runClients(() => this[load](), continues);
   }
 
   /** Throws unless the shop's totals are those of the transactions that have run. */
@@ -142,15 +132,36 @@ export class ShopLoads {
 
   async page(): Promise<void> {
     const customer = pick(CUSTOMERS);
-    const orders = await this.#shop.page(customer);
-    const isInOrder = orders.every(
-      (order, i) => order.customer === customer && (i === 0 || order.at < orders[i - 1]!.at),
-    );
-    if (orders.length !== PAGE_ORDERS || orders[0]!.at !== this.#newest[customer] || !isInOrder)
-      throw new Error(`the page of customer ${customer} is wrong: ${JSON.stringify(orders)}`);
+    checkPage(await this.#shop.page(customer), customer, this.#newest[customer]);
   }
 }
 
-function pick(count: number): number {
+/** Each client awaits one operation after the other. Returns their number and rate, and throws if one fails. */
+export async function runClients(
+  operation: () => unknown,
+  continues: Continues,
+): Promise<{ count: number; rate: number }> {
+  const startMs = performance.now();
+  let count = 0;
+  const client = async (): Promise<void> => {
+    while (continues(count)) {
+      count++;
+      await operation();
+    }
+  };
+  await Promise.all(Array.from({ length: CLIENTS }, client));
+  return { count, rate: (1000 * count) / (performance.now() - startMs) };
+}
+
+/** Throws unless this is a full page of the customer's orders, the newest first. */
+export function checkPage(orders: readonly Order[], customer: number, newestAt = orders[0]?.at): void {
+  const isInOrder = orders.every(
+    (order, i) => order.customer === customer && (i === 0 || order.at < orders[i - 1]!.at),
+  );
+  if (orders.length !== PAGE_ORDERS || orders[0]!.at !== newestAt || !isInOrder)
+    throw new Error(`the page of customer ${customer} is wrong: ${JSON.stringify(orders)}`);
+}
+
+export function pick(count: number): number {
   return Math.floor(Math.random() * count);
 }

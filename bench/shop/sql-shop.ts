@@ -27,6 +27,8 @@ interface Driver {
   readonly forUpdate: string;
 }
 
+export const SQLITE_SETTINGS = "pragma journal_mode = wal; pragma synchronous = full; pragma cache_size = -262144";
+
 const SCHEMA = [
   "create table accounts (id integer primary key, balance integer)",
   "create table branches (id integer primary key, balance integer)",
@@ -66,7 +68,7 @@ export function openPostgresShop(sql: Bun.SQL): Promise<Shop> {
 }
 
 export function openSqliteShop(db: Database): Promise<Shop> {
-  db.run("pragma journal_mode = wal; pragma synchronous = full; pragma cache_size = -262144");
+  db.run(SQLITE_SETTINGS);
   const run = ([text, ...values]: Statement): Rows => db.query(text).all(...values) as Rows;
   const transact = db.transaction((steps: Steps) => {
     for (let step = steps.next(); !step.done; ) step = steps.next(run(step.value));

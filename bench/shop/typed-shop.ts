@@ -52,10 +52,7 @@ export async function openTypedShop(db: Database): Promise<Shop> {
         await accounts.put(`${from}`, fromBalance - 1);
         await accounts.put(`${to}`, toBalance + 1);
       }),
-    async page(customer) {
-      const found = await orders.find({ where: { customer }, orderBy: "at", reverse: true, limit: PAGE_ORDERS });
-      return found.entries.map(({ value }) => value);
-    },
+    page: (customer) => pageOf(orders, customer),
     totals: async () => ({
       users: await db.bucket("users").count(),
       jobs: (await mail.counts()).waiting,
@@ -69,11 +66,21 @@ export async function openTypedShop(db: Database): Promise<Shop> {
   };
 }
 
+export async function createOrders(db: Database): Promise<void> {
+  await db.buckets.create("orders", { placement: "single" });
+  await db.bucket("orders").indexes.create("byCustomer", { fields: { customer: "number", at: "number" } });
+}
+
+export async function pageOf(orders: Pick<Bucket<Order>, "find">, customer: number): Promise<Order[]> {
+  const found = await orders.find({ where: { customer }, orderBy: "at", reverse: true, limit: PAGE_ORDERS });
+  return found.entries.map(({ value }) => value);
+}
+
 async function fill(db: Database): Promise<void> {
-  for (const name of ["accounts", "branches", "journal", "products", "orders", "users"])
+  for (const name of ["accounts", "branches", "journal", "products", "users"])
     await db.buckets.create(name, { placement: "single" });
   await db.bucket("users").indexes.create("byEmail", { fields: { email: "string" }, unique: true });
-  await db.bucket("orders").indexes.create("byCustomer", { fields: { customer: "number", at: "number" } });
+  await createOrders(db);
   const putAll = (name: string, values: readonly unknown[]): Promise<unknown> =>
     db.bucket(name).putMany(values.map((value, id) => [`${id}`, value]));
   await putAll("accounts", numbersBelow(ACCOUNTS).fill(FIRST_BALANCE));

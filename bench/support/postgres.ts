@@ -23,6 +23,8 @@ export interface Postgres extends AsyncDisposable {
   readonly name: string;
   readonly pid: number;
   readonly sql: Bun.SQL;
+  /** For further clients. It contains the password. */
+  readonly url: string;
 }
 
 /** The folder of `initdb` and `postgres`: that on the PATH, or else Debian's newest. */
@@ -61,10 +63,9 @@ export async function startPostgres(connectionCount: number): Promise<Postgres> 
       throw new Error(`${name} did not start: ${readFileSync(log, "utf8")}`);
     await Bun.sleep(20);
   }
-  const sql = new Bun.SQL(`postgres://${USER}:${password}@${HOST}:${port}/postgres?sslmode=disable`, {
-    max: connectionCount,
-  });
+  const url = `postgres://${USER}:${password}@${HOST}:${port}/postgres?sslmode=disable`;
+  const sql = new Bun.SQL(url, { max: connectionCount });
   starting.defer(() => sql.close());
   const started = starting.move();
-  return { name, pid: child.pid, sql, [Symbol.asyncDispose]: () => started.disposeAsync() };
+  return { name, pid: child.pid, sql, url, [Symbol.asyncDispose]: () => started.disposeAsync() };
 }

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { readdirSync, watch } from "node:fs";
 import { createServer } from "node:http2";
+import { resolve } from "node:path";
 import { chartOf } from "../../bench/compare/chart.ts";
 import { resp } from "../../bench/compare/dialects.ts";
 import { generate } from "../../bench/compare/generator.ts";
@@ -49,7 +50,7 @@ describe("the report", () => {
       { contestant: "Kvrocks 2.14 with its defaults", values: [1_000, 1_000, 1_000] },
       { contestant: "Kvrocks 2.14", values: [2_000, 2_000, 2_000] },
     ];
-    const cells = "sync 0.21 ms, read 4.3 ms | 6 k/s |  | 2 k/s |  | 3.00 (1.5–45.0)";
+    const cells = "sync 0.21 ms, read 4.3 ms | 6 k/s |  | 2 k/s |  |  | 3.00 (1.5–45.0)";
     const row = `| ${README_ROWS["first-sets"]} |`;
     const lines = readme.split("\n").map((line) => (line.startsWith(row) ? `${row} ${cells} |` : line));
     expect(withReadmeResult(readme, { ...measured, figures }, { syncMs: 0.214, readMs: 4.31 })).toBe(lines.join("\n"));
@@ -175,6 +176,29 @@ describe("the commands", () => {
   test("compare runs the shop embedded, beside SQLite", () =>
     expectShopRows(["signup-embedded", "sale-embedded", "transfer-embedded"], "sqlite", "sqlite"));
 
+  const SMALL = "--scale 0.001 --seconds 0.01 --rounds 1";
+  const timed = (name: string, peer: string) =>
+    expect.stringMatching(new RegExp(`^\\| ${name} +\\| [\\d.,]+ [mµ]s +\\| ${peer}.*: [\\d.,]+ [mµ]s`));
+
+  test("compare runs the work over many orders, beside SQLite", async () => {
+    const names = ["bulk-count", "bulk-index", "bulk-report", "bulk-loop"];
+    const rows = await rowsOf(`compare --only ${names.join()} --peers sqlite ${SMALL}`);
+    expect(rows.sort()).toEqual(names.sort().map((name) => timed(name, "sqlite")));
+  });
+
+  test("compare measures the latency of a page beside each neighbour", async () => {
+    const hasPeer = postgresFolder() !== null;
+    const rows = await rowsOf(`compare --only latency --peers postgres ${SMALL}`);
+    expect(rows.map((row) => row.includes("times the time alone"))).toEqual([false, true, true, true]);
+    if (hasPeer) expect(rows[2]).toEqual(timed("latency-report", "PostgreSQL"));
+  });
+
+  test("compare measures a page in tables beside the build of --baseline", async () => {
+    const root = resolve(import.meta.dir, "../..");
+    const rows = await rowsOf(`compare --only page-tables --baseline ${root} ${SMALL}`);
+    expect(rows).toEqual([timed("page-tables", "")]);
+  });
+
   test("--only readme selects the rows of the README", async () => {
     const { out } = await runSource(["bench", "compare", "--list", "--only", "readme"]);
     expect(out.match(/^\S+/gm)?.sort()).toEqual(Object.keys(README_ROWS).sort());
@@ -201,6 +225,7 @@ describe("the commands", () => {
   test.each([
     ["--only nonsense", "No row matches"],
     ["--directory /dev/null", "must be a writable directory"],
+    ["--baseline /dev/null", "must be a checkout"],
     ["--list --write --short", "cannot be used with"],
   ])("compare refuses %s", async (flags, message) => {
     const run = await runSource(["bench", "compare", ...flags.split(" ")]);

@@ -1,7 +1,9 @@
 /** The shop's loads count only work that the database has done. */
 import { Database } from "bun:sqlite";
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { ArchiveLoads } from "../../bench/shop/archive.ts";
 import { LOAD_NAMES, type Shop, ShopLoads } from "../../bench/shop/loads.ts";
+import { createSqliteArchive } from "../../bench/shop/sql-archive.ts";
 import { openSqliteShop } from "../../bench/shop/sql-shop.ts";
 import { openTypedShop } from "../../bench/shop/typed-shop.ts";
 import { open } from "../../src/embedded.ts";
@@ -31,6 +33,20 @@ test.each([
   const loads = new ShopLoads({ ...shop, [method]: (...values) => ++count === 7 || shop[method](...values) });
   await loads.run(load, forty);
   await expect(loads.check()).rejects.toThrow("instead of");
+});
+
+test("the work on an archive notices missing orders, and SQLite counts by its index", async () => {
+  using sqlite = new Database(":memory:");
+  const loads = new ArchiveLoads(createSqliteArchive(sqlite), { orderCount: 600, ordersOfCustomer: 20 });
+  const works = ["page", "report", "loop", "count"] as const;
+  await loads.fill((at) => at >= 30);
+  await loads.buildIndex();
+  for (const work of works) await expect(loads[work]()).rejects.toThrow(/instead of|is wrong/);
+  await loads.fill((at) => at < 30);
+  using query = spyOn(sqlite, "query");
+  for (const work of works) await loads[work]();
+  const plan = sqlite.prepare(`explain query plan ${query.mock.lastCall[0]}`).all();
+  expect(plan).toMatchObject([{ detail: expect.stringContaining("by_price") }]);
 });
 
 test("a page that is short, out of order or another customer's ends the load", async () => {

@@ -14,7 +14,7 @@ const FIRST_WORDS_MAX = 3_500;
 test("the README's table is that of the comparison, and the benchmarks repeat none of its rows", () => {
   const speed = sectionOf("README.md", "Speed");
   expect(speed).toContain(README_HEAD);
-  expect(Object.keys(README_ROWS).length).toBeLessThanOrEqual(11);
+  expect(Object.keys(README_ROWS).length).toBeLessThanOrEqual(12);
   expect(rowsIn(speed).map(([work]) => work)).toEqual(Object.values(README_ROWS));
   expect(Object.keys(README_ROWS).slice(-4)).toEqual(SLOW_DISK_ROWS);
   expect(speed).toContain("The last four rows ran on a disk that was slowed on purpose");

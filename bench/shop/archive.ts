@@ -1,0 +1,139 @@
+/** Many past orders of a shop, and the work on them, for any database. Each result is compared with a model. */
+import { checkPage, numbersBelow, type Order, pick } from "./loads.ts";
+
+export const PRICE_LIMIT = 5_000;
+const STATUSES = ["new", "paid", "sent"];
+const BATCH_ORDERS = 1_000;
+const NOTE_WORDS = 24;
+/** A prime, which scatters the orders of each customer over the keys. */
+const CUSTOMER_STEP = 7_919;
+
+export interface PastOrder extends Order {
+  readonly status: string;
+  readonly note: string;
+}
+
+export interface ArchiveShape {
+  readonly orderCount: number;
+  readonly ordersOfCustomer: number;
+  /** The orders have an address and further short fields instead of a long note. */
+  readonly hasAddresses?: true;
+}
+
+/** The orders have an index by customer and time. */
+export interface Archive {
+  store(orders: readonly PastOrder[]): unknown;
+  /** The customer's latest orders, the newest first. */
+  page(customer: number): Order[] | Promise<Order[]>;
+  /** The number of orders below the price limit, by status. It uses no index. */
+  report(): Promise<Record<string, number>>;
+  /** Decodes every order in the program, and adds up the prices. */
+  loop(): Promise<number>;
+  /** Builds an index by price, without blocking other clients. */
+  buildIndex(): unknown;
+  dropIndex(): unknown;
+  /** The number of orders below the price limit, by that index. */
+  count(): Promise<number>;
+  /** One durable write to another bucket or table. */
+  write(entry: number): unknown;
+}
+
+export type ArchiveWork = "page" | "report" | "loop" | "buildIndex" | "count" | "write";
+
+/** The work on one archive. Only `fill` changes its orders. */
+export class ArchiveLoads {
+  readonly archive: Archive;
+  readonly #shape: ArchiveShape;
+  readonly #customerCount: number;
+  readonly #cheapCounts: Record<string, number> = {};
+  #priceSum = 0;
+  #entryCount = 0;
+
+  constructor(archive: Archive, shape: ArchiveShape) {
+    this.archive = archive;
+    this.#shape = shape;
+    this.#customerCount = Math.floor(shape.orderCount / shape.ordersOfCustomer);
+    for (let at = 0; at < shape.orderCount; at++) {
+      const { price, status } = termsOf(at);
+      this.#priceSum += price;
+      if (price < PRICE_LIMIT) this.#cheapCounts[status] = (this.#cheapCounts[status] ?? 0) + 1;
+    }
+  }
+
+  /** Stores the orders whose numbers are selected. */
+  async fill(isSelected: (at: number) => boolean = () => true): Promise<void> {
+    const numbers = numbersBelow(this.#shape.orderCount).filter(isSelected);
+    for (let start = 0; start < numbers.length; start += BATCH_ORDERS)
+      await this.archive.store(numbers.slice(start, start + BATCH_ORDERS).map((at) => this.#orderOf(at)));
+  }
+
+  /** Does the work at least once, and until the time has passed. Returns its mean time. An index is built only once. */
+  async meanMs(work: ArchiveWork, seconds: number): Promise<number> {
+    const startMs = performance.now();
+    let count = 0;
+    do {
+      await this[work]();
+      count++;
+    } while (work !== "buildIndex" && performance.now() < startMs + 1000 * seconds);
+    return (performance.now() - startMs) / count;
+  }
+
+  async page(): Promise<void> {
+    const customer = pick(this.#customerCount);
+    checkPage(await this.archive.page(customer), customer);
+  }
+
+  async report(): Promise<void> {
+    expectResult("report", await this.archive.report(), this.#cheapCounts);
+  }
+
+  async loop(): Promise<void> {
+    expectResult("sum of the prices", await this.archive.loop(), this.#priceSum);
+  }
+
+  buildIndex(): unknown {
+    return this.archive.buildIndex();
+  }
+
+  async count(): Promise<void> {
+    const expected = Object.values(this.#cheapCounts).reduce((sum, count) => sum + count);
+    expectResult("count", await this.archive.count(), expected);
+  }
+
+  write(): unknown {
+    return this.archive.write(this.#entryCount++);
+  }
+
+  #orderOf(at: number): PastOrder {
+    const customer = (at * CUSTOMER_STEP) % this.#customerCount;
+    const order = { customer, at, product: scrambled(at, 0) % 1_000, ...termsOf(at) };
+    if (this.#shape.hasAddresses) return { ...order, ...addressOf(order), note: "Please ring twice, and wait." };
+    const words = numbersBelow(NOTE_WORDS).map((word) => scrambled(at, 3 + word).toString(36));
+    return { ...order, note: words.join(" ") };
+  }
+}
+
+function termsOf(at: number): Pick<PastOrder, "price" | "status"> {
+  return { price: scrambled(at, 1) % (2 * PRICE_LIMIT), status: STATUSES[scrambled(at, 2) % STATUSES.length]! };
+}
+
+function addressOf({ customer, at }: Order): Record<string, string> {
+  return {
+    name: `The customer with the number ${customer}`,
+    email: `customer-${customer}@example.org`,
+    street: `${customer % 300} Harbour Street`,
+    city: "Newport",
+    createdAt: new Date(1e12 + 1000 * at).toJSON(),
+  };
+}
+
+/** A number below 2³⁰ that looks random, and is the same in every process. */
+function scrambled(at: number, field: number): number {
+  const mixed = Math.imul(32 * at + field + 1, 0x9e3779b1);
+  return Math.imul(mixed ^ (mixed >>> 15), 0x85ebca6b) >>> 2;
+}
+
+function expectResult(name: string, found: unknown, expected: unknown): void {
+  if (!Bun.deepEquals(found, expected))
+    throw new Error(`the ${name} is ${JSON.stringify(found)} instead of ${JSON.stringify(expected)}`);
+}
