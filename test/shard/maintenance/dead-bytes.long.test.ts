@@ -5,7 +5,7 @@ import { Random } from "../../../src/core/random.ts";
 import { MemoryDisk } from "../../../src/env/disk/memory-disk.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { BUCKET, command, KIB, put, ShardHarness, type TestCommand, testOptions, u32 } from "../shard-harness.ts";
-import { atFullScale, SCALE } from "../../scale.ts";
+import { atFullScale, SCALE, scaled } from "../../scale.ts";
 
 const MEMTABLE_BYTES = 128 * KIB;
 const VALUE = "v".repeat(500);
@@ -198,6 +198,44 @@ test("tables whose pointers a sample misses are read whole one after the other, 
   expect(tree.liveTables.filter((table) => tree.samples.isRough(table)).length).toBeGreaterThan(0);
   shard.idle(300_000);
   expect(shard.stats().valueFileBytes).toBe(0);
+});
+
+/** Counts and lengths of the values that stay, and of the videos, which are deleted. */
+const MIXES = {
+  "photos in one block": { rows: [6000, 20], photos: [60, 6000], videos: [24, 40_000] },
+  "photos in a few blocks": { rows: [6000, 20], photos: [200, 2500], videos: [24, 40_000] },
+  "thumbnails in many blocks, and photos in one": {
+    rows: [3000, 20],
+    thumbs: [400, 400],
+    photos: [20, 20_000],
+    videos: [36, 40_000],
+  },
+  "photos that are nearly half of all values": { rows: [2000, 20], photos: [1200, 500], videos: [16, 45_000] },
+  "videos that weigh a little less than the table": { rows: [6000, 100], videos: [14, 45_000] },
+};
+
+test.each(Object.keys(MIXES))("deleted videos leave the disk, whichever blocks the sample has: %s", (name) => {
+  const ratios = Array.from({ length: scaled(24) + 5 }, (_, round) => {
+    using shard = new AgeingShard(
+      { ...SEPARATE, blockBytes: 512, tableBytesMax: 4096 * KIB, levelBytesBase: 65_536 * KIB },
+      {},
+      2048 * KIB,
+    );
+    const { videos, ...kept } = MIXES[name];
+    // The rows of each round move the other keys to other blocks.
+    shard.write(37 * round, (i) => put(keyOf(i, "a"), "short"));
+    for (const [prefix, [count, length]] of Object.entries(kept))
+      shard.write(count, (i) => put(keyOf(i, prefix), "v".repeat(length)));
+    shard.maintain("compact");
+    const liveBytes = shard.fileBytes;
+    for (let i = 0; i < videos[0]; i++) shard.write(1, () => put(keyOf(i, "videos"), "v".repeat(videos[1])));
+    shard.maintain("compact");
+    shard.idle(60_000);
+    shard.write(videos[0], (i) => remove(keyOf(i, "videos")));
+    shard.idle(900_000);
+    return shard.fileBytes / liveBytes;
+  });
+  expect(ratios.filter((ratio) => ratio > 1.5)).toEqual([]);
 });
 
 test("the number of value files levels off under random overwrites that leave a few values of each file", () => {

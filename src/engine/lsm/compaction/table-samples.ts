@@ -2,8 +2,8 @@
  * A sample of the versions of each table, from which dead-bytes.ts estimates what a compaction would free. A *probe* is
  * one version without its value. Each byte has the same chance to be probed, and a pointer counts with its value.
  *
- * At most 32 blocks of a table are read, once and past the page cache. If its separate values outweigh it, and these
- * blocks point to too few of them, the sample is *rough* until `refine` has read the whole table.
+ * At most 32 blocks of a table are read, once and past the page cache. If its separate values weigh much, and these
+ * blocks may have missed many of them, the sample is *rough* until `refine` has read the whole table.
  *
  * The probes stay in memory (probes.ts), so that judging them at a later time reads nothing. Nothing is stored, and old
  * tables are sampled like new ones. A table that cannot be read has no probes and counts as live; readers and the
@@ -32,8 +32,10 @@ import { newProbe, PackedProbes, type PlacedHead, type Probe, type VersionHead }
 const PROBES_MAX = 32;
 /** A probe stands for one more with each so many bytes of its key, which bounds the memory of a sample. */
 const PROBE_KEY_BYTES = 1024;
-/** The blocks that were read stand for all values if they have so many pointers, and this part of their fair share. */
-const FOUND_MIN = { pointerCount: 8, share: 1 / 2 };
+/** A table's separate values are sampled if they weigh more than this part of it. */
+const VALUES_SHARE_MIN = 1 / 2;
+/** The blocks that were read stand for all values if they surely point to this part of their fair share. */
+const FOUND_SHARE_MIN = 2 / 3;
 const UNCACHED = { checks: "always", cache: null, direct: null, access: "scattered" } as const;
 
 export type Steps<Value = void> = Generator<void, Value>;
@@ -125,7 +127,8 @@ export class TableSamples {
   }
 
   #sample(table: Table): Steps {
-    if (table.valueBytes <= table.record.fileBytes) return this.#probeMarked(table, new Marks(table, null));
+    if (table.valueBytes <= VALUES_SHARE_MIN * table.record.fileBytes)
+      return this.#probeMarked(table, new Marks(table, null));
     return table.blockCount <= PROBES_MAX ? this.refine(table) : this.#probeSpread(table);
   }
 
@@ -146,24 +149,27 @@ export class TableSamples {
     const random = new Random(table.record.number);
     const firstOf = (part: number): number => Math.floor((part * table.blockCount) / PROBES_MAX);
     const blocks: ReadBlock[] = [];
-    const found = { blockBytes: 0, pointedBytes: 0, pointerCount: 0 };
+    const found = { blockBytes: 0, pointedBytes: 0 };
+    const pointedByBlock: number[] = [];
     const keep = ({ place, storedBytes }: ReadBlock): void => {
       const copy = new BlockPlace();
       copy.set(place.bytes.slice(place.start, place.end), 0, place.end - place.start);
       blocks.push({ place: copy, storedBytes });
-      found.blockBytes += storedBytes;
+      let pointedBytes = 0;
       for (this.#cursor.first(copy); this.#cursor.valid; this.#cursor.next()) {
         if (this.#cursor.entry.kind !== VersionKind.pointer) continue;
-        found.pointedBytes += this.#pointer.read(this.#cursor.value, 0).commandBytes;
-        found.pointerCount += 1;
+        pointedBytes += this.#pointer.read(this.#cursor.value, 0).commandBytes;
       }
+      found.blockBytes += storedBytes;
+      found.pointedBytes += pointedBytes;
+      pointedByBlock.push(pointedBytes);
     };
     for (let part = 0; part < PROBES_MAX; part++) {
       if (!this.#visit(table, firstOf(part) + random.below(firstOf(part + 1) - firstOf(part)), keep)) return;
       yield;
     }
     const fairBytes = (table.valueBytes * found.blockBytes) / table.footer.blocksBytes;
-    const isRough = found.pointerCount < FOUND_MIN.pointerCount || found.pointedBytes < fairBytes * FOUND_MIN.share;
+    const isRough = sureSumOf(pointedByBlock) < fairBytes * FOUND_SHARE_MIN;
     // In a rough sample, the values that its pointers do not explain count as live.
     const shownBytes = table.valueBytes * (isRough ? Math.min(1, found.pointedBytes / fairBytes) : 1);
     const marks = new Marks(table, found, shownBytes);
@@ -251,6 +257,16 @@ class Marks {
       this.#next = (++this.#takenCount + this.#random.fraction()) * this.#partBytes;
     return count * this.#markBytes;
   }
+}
+
+/**
+ * The sum of a sample, less twice its standard error. A sum that a few lucky draws have made counts for nothing. Blocks
+ * are drawn, not pointers, and the pointers of one block tend to live and die together.
+ */
+function sureSumOf(draws: readonly number[]): number {
+  const sum = draws.reduce((total, draw) => total + draw, 0);
+  const squares = draws.reduce((total, draw) => total + (draw - sum / draws.length) ** 2, 0);
+  return sum - 2 * Math.sqrt(squares);
 }
 
 function headOf({ stampHigh, stampLow, kind, expiryMs }: VersionHead, table: Table): PlacedHead {
