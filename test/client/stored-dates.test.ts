@@ -107,6 +107,104 @@ test("a date that breaks a rule is refused for that rule, and not for being a st
   expect(() => read(schema, { at: AT })).toThrow("at: too late");
 });
 
+test("a schema that wants a string, or only tolerates a Date, gives its own refusal", () => {
+  expect(() =>
+    read(
+      z.string().refine(() => false, "the offer has ended"),
+      TEXT,
+    ),
+  ).toThrow("the offer has ended");
+  const tolerant = [
+    z.object({ day: z.string().optional() }),
+    z.looseObject({}),
+    v.record(v.string(), v.number()),
+    z.coerce.number(),
+    z.coerce.string().refine((text) => text !== TEXT),
+    z.unknown().refine((text) => text !== TEXT),
+  ];
+  for (const schema of tolerant) expect(() => read(schema, TEXT)).toThrow(SchemaError);
+});
+
+test("beside a date in a union, a string stays where the schema keeps it", () => {
+  const fields = { at: z.date(), any: z.unknown(), text: z.coerce.string(), either: z.union([z.date(), z.string()]) };
+  const value = { at: AT, any: TEXT, text: TEXT, either: TEXT };
+  expect(read(z.union([z.object(fields), z.number()]), value)).toEqual(value);
+});
+
+test("a date reaches its branch of a union, although a later branch accepts the value without it", async () => {
+  const shipped = { total: z.number(), shippedAt: z.date(), carrier: z.string() };
+  const orders = (fields) => z.union([z.object({ ...shipped, ...fields }), z.object({ total: z.number() })]);
+  const value = { total: 1, shippedAt: AT, carrier: "DHL" };
+  expect(read(orders({}), value)).toEqual(value);
+  expect(read(orders({ shippedAt: z.instanceof(Date) }), value)).toEqual(value);
+  expect(read(orders({ shippedAt: z.date().transform(() => undefined) }), value).carrier).toBe("DHL");
+  expect(
+    await read(
+      orders({}).refine(async () => true),
+      value,
+    ),
+  ).toEqual(value);
+  const year = orders({}).transform((order) => order.shippedAt?.getUTCFullYear());
+  expect(read(year, value)).toBe(2027);
+  await using db = await inMemory();
+  const bucket = db.bucket("0", { schema: orders({}) });
+  await bucket.put("a", value);
+  await bucket.update("a", (old) => ({ ...old, total: 2 }));
+  expect(await db.bucket("0").get("a")).toEqual({ total: 2, shippedAt: TEXT, carrier: "DHL" });
+});
+
+test("a string that a transform moves is kept, and one that it cannot take as a Date is read synchronously", () => {
+  const moved = z.object({ at: z.union([z.date(), z.string()]) }).transform(({ at }) => ({ when: at }));
+  expect(read(moved, { at: TEXT })).toEqual({ when: TEXT });
+  expect(
+    read(
+      z.preprocess((text) => text.slice(0, 4), z.string()),
+      TEXT,
+    ),
+  ).toBe("2027");
+});
+
+test("the number of validations does not grow with the length of an array", () => {
+  const countOf = (schema, value) => {
+    let count = 0;
+    const validate = (given) => ++count && schema["~standard"].validate(given);
+    expect(read({ "~standard": { version: 1, vendor: "test", validate } }, value)).toEqual(value);
+    return count;
+  };
+  const many = (item) => Array.from({ length: 500 }, (_, i) => item(i));
+  const event = z.union([
+    z.object({ kind: z.literal(0), at: z.date(), to: z.string() }),
+    z.object({ kind: z.literal(1), at: z.unknown(), to: z.date() }),
+    z.object({ kind: z.number() }),
+  ]);
+  const events = many((i) => (i % 2 === 0 ? { kind: 0, at: AT, to: TEXT } : { kind: 1, at: TEXT, to: AT }));
+  expect(
+    countOf(
+      z.array(z.object({ n: z.number() })),
+      many((n) => ({ n })),
+    ),
+  ).toBe(1);
+  expect(
+    countOf(
+      z.array(z.coerce.date()),
+      many(() => AT),
+    ),
+  ).toBe(1);
+  expect(
+    countOf(
+      z.array(z.date()),
+      many(() => AT),
+    ),
+  ).toBe(3);
+  expect(
+    countOf(
+      z.union([z.array(z.date()), z.null()]),
+      many(() => AT),
+    ),
+  ).toBeLessThan(6);
+  expect(countOf(z.array(event), events)).toBeLessThan(20);
+});
+
 test("a refused value with cycles is searched once", () => {
   let visitCount = 0;
   const value = {
