@@ -7,9 +7,16 @@ import { noteAllocated } from "../core/bytes/allocation.ts";
 import { bytesOfString, byteString, EMPTY_BYTES, text, utf8, viewOf } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { Field, IndexDefinition, IndexField } from "./definition.ts";
-import { type Document, documentOf, LISTED_VALUES_MAX, TestedValues, type Values } from "./json-document.ts";
-import { detached, type Budget, type HashFields, type Rows, type Version } from "./rows.ts";
-import { foldCase, numberValue, stringValue, wordsOf } from "./value-format.ts";
+import {
+  borrowedDocument,
+  type Document,
+  documentOf,
+  LISTED_VALUES_MAX,
+  TestedValues,
+  type Values,
+} from "./json-document.ts";
+import { detached, type Budget, type HashFields, type Rows, type Version, storedValue } from "./rows.ts";
+import { foldCase, type Interval, isWithin, numberValue, stringValue, wordsOf } from "./value-format.ts";
 
 /** The fields of one hash in a hit. */
 const HIT_BYTES_MAX = 4 * 1024 * 1024;
@@ -23,12 +30,12 @@ export type HitFields = readonly string[] | "all";
  * uses the bytes of the version, so it is invalid after the next look-up.
  */
 export function documentAt(rows: Rows, on: IndexDefinition["on"], version: Version, budget?: Budget): Document | null {
-  return on === "json" ? documentOf(version.value) : hashDocument(rows.hashOf(version), budget);
+  return on === "json" ? documentOf(storedValue(version)) : hashDocument(rows.hashOf(version), budget);
 }
 
-/** Like `documentAt`, for a query, which does not see the expired fields of a hash. */
+/** Like `documentAt`, for a query, which does not see the expired fields of a hash. The next call reuses the result. */
 export function queriedDocumentAt(rows: Rows, isHash: boolean, version: Version, budget: Budget): Document | null {
-  return isHash ? hashDocument(rows.hashOf(version, "living"), budget) : documentOf(version.value);
+  return isHash ? hashDocument(rows.hashOf(version, "living"), budget) : borrowedDocument(version);
 }
 
 function hashDocument(hash: HashFields | null, budget: Budget | undefined): Document | null {
@@ -50,6 +57,10 @@ export class HashDocument implements Document {
     const values = this.fewValuesOf(field, LISTED_VALUES_MAX);
     this.#tested.add(values?.length ?? 0);
     return values ?? this.#tested.piecesOf(text(bytesOfString(this.#hash.get(hashFieldOf(field))!)), field);
+  }
+
+  hasValueIn(field: Field, intervals: readonly Interval[]): boolean {
+    return this.valuesOf(field).some((value) => isWithin(intervals, value));
   }
 
   fewValuesOf(field: Field, countMax: number): readonly string[] | null {
@@ -99,7 +110,7 @@ function valuesIn(stored: string | null, { type, folds, separator }: Field, coun
  * they cannot be returned. That fails the query only if the hit reaches its page.
  */
 export function hitValue(rows: Rows, version: Version, fields: HitFields | undefined): Uint8Array {
-  if (fields === undefined) return detached(version).value;
+  if (fields === undefined) return detached(version).bytes;
   const hash = rows.hashOf(version, "living");
   if (hash === null || (fields === "all" && hash.byteCount > HIT_BYTES_MAX)) return EMPTY_BYTES;
   const items = fields === "all" ? hash.all() : [];

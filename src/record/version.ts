@@ -92,6 +92,12 @@ export interface TwoWayCursor extends VersionCursor {
   copyValue?(): Uint8Array;
 }
 
+/** A cursor over one memtable or run. */
+export interface SourceCursor extends TwoWayCursor {
+  /** Moves to the newest version of the key that a move backwards has reached. */
+  toNewest(): void;
+}
+
 /**
  * The result of a look-up: the newest version of a key at one source. `value` is a view into that source, at
  * [valueStart, valueEnd) of `valueBytes`.

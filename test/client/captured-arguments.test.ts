@@ -207,5 +207,5 @@ test("serve and connect keep their addresses", async () => {
 
 test("an embedded bucket of bytes lends the values of putMany without a copy", () => {
   const value = Buffer.from("a");
-  expect(databases.embedded.bucket("0", { codec: bytes }).values.encodeBorrowed(value)).toBe(value);
+  expect(databases.embedded.bucket("0", { codec: bytes }).values.encodeBorrowed(value).buffer).toBe(value.buffer);
 });

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { bytesOfString, text, utf8 } from "../../src/core/bytes/bytes.ts";
 import { parseDefinition } from "../../src/indexing/definition.ts";
-import { matches } from "../../src/modules/search/query/filter.ts";
+import { testOf } from "../../src/modules/search/query/filter.ts";
 import { documentOf } from "../../src/indexing/json-document.ts";
 import { eachWord } from "../../src/indexing/search-words.ts";
 import { cutValue, endOfValue, jsonOfValue } from "../../src/indexing/value-format.ts";
@@ -14,10 +14,7 @@ import { newSeed } from "../seed.ts";
 const wordsIn = (given: string) => [...eachWord(given)].map((value) => text(bytesOfString(value.slice(1, -1))));
 const documentWith = (value: unknown) => documentOf(utf8(JSON.stringify({ value })));
 const isFound = (value: unknown, search: string) =>
-  matches(
-    parseWhere({ value: { search } }, (name) => ({ path: [name], type: "any" })),
-    documentWith(value),
-  );
+  testOf(parseWhere({ value: { search } }, (name) => ({ path: [name], type: "any" })))(documentWith(value));
 
 test.each([
   ["Müller-Lüdenscheidt, Mu\u0308ller", "muller ludenscheidt muller"],

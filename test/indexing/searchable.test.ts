@@ -5,7 +5,7 @@ import { allocatedBytes } from "../../src/core/bytes/allocation.ts";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { open } from "../../src/embedded.ts";
 import { parseDefinition } from "../../src/indexing/definition.ts";
-import { matches } from "../../src/modules/search/query/filter.ts";
+import { testOf } from "../../src/modules/search/query/filter.ts";
 import { documentOf } from "../../src/indexing/json-document.ts";
 import { planQuery } from "../../src/modules/search/query/planner.ts";
 import { distinctSearchableWords, searchableWords } from "../../src/indexing/searchable-words.ts";
@@ -18,7 +18,7 @@ function isFound(value: unknown, search: string, type = "searchable"): boolean {
   const filter = parseWhere({ value: { search } }, (name) => ({ path: [name], type: "any" }), [
     { path: ["value"], type },
   ]);
-  return matches(filter, documentOf(utf8(JSON.stringify({ value }))));
+  return testOf(filter)(documentOf(utf8(JSON.stringify({ value }))));
 }
 
 /** A text, the searches that find it, and those that do not. */
@@ -204,15 +204,15 @@ longTest("entries follow a changed text, and pages in both directions have each 
 });
 
 test.each([
-  ["searchable", 40],
-  ["words", 2000],
-])("a count on a field of the type %s does not read a text for each of its words", async (type, readsMax) => {
+  ["searchable", 0, 0],
+  ["words", 40, 2000],
+])("a count on a field of the type %s does not read a text for each of its words", async (type, readsMin, readsMax) => {
   await using db = await open({ path: ":memory:" });
   const texts = db.bucket("0");
   await texts.indexes.create("by", { fields: { text: type } });
   const text = Array.from({ length: 150 }, (_, n) => `w${n}`).join(" ");
   await texts.putMany(Array.from({ length: 40 }, (_, n) => [`k${n}`, { text }]));
-  using values = spyOn(StoreRows.prototype, "values");
+  using values = spyOn(StoreRows.prototype, "foundAt");
   expect(await texts.find({ where: { text: { search: "w" } } }).count()).toBe(40);
-  expect(values.mock.calls.flatMap(([keys]) => keys).length).toBeWithin(40, readsMax + 1);
+  expect(values.mock.calls.length).toBeWithin(readsMin, readsMax + 1);
 });

@@ -88,6 +88,21 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
+/** Like `compareBytes`, for `bytes[start, end)` and a string with one character for each byte. */
+export function compareWithString(bytes: Uint8Array, start: number, end: number, other: string): number {
+  const shared = Math.min(end - start, other.length);
+  for (let i = 0; i < shared; i++) {
+    const difference = bytes[start + i]! - other.charCodeAt(i);
+    if (difference !== 0) return difference;
+  }
+  return end - start - other.length;
+}
+
+/** Whether `bytes[start, end)` begins with a string that has one character for each byte. */
+export function hasStringAt(bytes: Uint8Array, start: number, end: number, prefix: string): boolean {
+  return compareWithString(bytes, start, Math.min(end, start + prefix.length), prefix) === 0;
+}
+
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && compareBytes(a, b) === 0;
 }

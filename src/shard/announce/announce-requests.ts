@@ -55,8 +55,7 @@ function* announceRead({ store, applier }: Recovered, read: ReadRequest): Announ
   else if (read.type === "pages") yield* announceCall(store, owningBucket(bucket), read.key, read.call);
   else if (read.type === "scan") yield* announceScan(store, read);
   else if (read.type === "page" && read.after !== null) announceSeek(store.tree, bucket, read.after);
-  else if (read.type === "index" && read.query.kind === "query")
-    yield* applier.modules.announceQuery(bucket, read.query.step);
+  else if (read.type === "index") yield* applier.modules.announceQuery(bucket, read.query);
 }
 
 /** Announces the first blocks of a scan, and then its separate values. */

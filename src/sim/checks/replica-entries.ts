@@ -2,7 +2,7 @@
 import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { COMPANIONS, companionId, pageSpaceOf } from "../../core/companions.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import { entriesOf, HAS_WIDE, HEAD_BYTES, isWide, partsOf } from "../../indexing/entry-format.ts";
+import { entriesOf, HAS_STALE, HAS_WIDE, HEAD_BYTES, isWide, partsOf } from "../../indexing/entry-format.ts";
 import { HashDocument } from "../../indexing/hash-document.ts";
 import { documentOf } from "../../indexing/json-document.ts";
 import { bucketOfKey, decodeIndexes, liveIndexes, taskOf } from "../../indexing/upkeep-format.ts";
@@ -32,9 +32,9 @@ export function wrongEntry(reader: ShardReader): string | null {
         }
       }
     }
-    // The mark of wide documents outlives them.
+    // A mark outlives its cause.
     const isMark = (key: string): boolean =>
-      key[HEAD_BYTES] === HAS_WIDE && parts.some(({ head }) => key.startsWith(head));
+      [HAS_WIDE, HAS_STALE].includes(key[HEAD_BYTES]!) && parts.some(({ head }) => key.startsWith(head));
     for (const entry of versionsOf(reader, companionId(COMPANIONS.index, bucket)))
       if (!expected.delete(shown(entry)) && !isMark(entry.key))
         return `bucket ${bucket} has the stale entry ${shown(entry)}`;

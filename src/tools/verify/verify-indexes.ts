@@ -1,5 +1,5 @@
 /** Compares the entries of indexes with the values, in the tables of a shard that is not in use. */
-import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
+import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { companionId, COMPANIONS, pageSpaceOf } from "../../core/companions.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
@@ -7,7 +7,16 @@ import { MAX_STAMP, stampMs, stampOf } from "../../core/stamp.ts";
 import { keyLabel } from "../../core/text/shown-bytes.ts";
 import { type AuditAnswer, auditStep } from "../../indexing/audit.ts";
 import { type IndexDefinition, quoted } from "../../indexing/definition.ts";
-import type { HashFields, Range, Rows, Space, Version } from "../../indexing/rows.ts";
+import {
+  detached,
+  type HashFields,
+  keyOf,
+  type Range,
+  type Rows,
+  type Space,
+  type Version,
+  storedValue,
+} from "../../indexing/rows.ts";
 import { bucketOfKey, decodeIndexes } from "../../indexing/upkeep-format.ts";
 import { pageKey } from "../../record/collections/page-format.ts";
 import { isVisible } from "../../record/version.ts";
@@ -20,9 +29,9 @@ const CUT_BY_FLUSH = "the tables may end inside a write; start the node, run FLU
 /** `isComplete`: the log has no entry that the tables lack. */
 export function verifyIndexes(check: Check, directory: string, tree: Tree, isComplete: boolean): void {
   const records: { readonly bucket: number; readonly value: Uint8Array }[] = [];
-  new TreeRows(tree, SYSTEM_BUCKET).walk("values", { low: "", high: "" }, false, (key, version) => {
-    const bucket = bucketOfKey(key);
-    if (bucket !== null) records.push({ bucket, value: version!.value.slice() });
+  new TreeRows(tree, SYSTEM_BUCKET).walk("values", { low: "", high: "" }, false, (row) => {
+    const bucket = bucketOfKey(bytesOfString(keyOf(row)));
+    if (bucket !== null) records.push({ bucket, value: detached(row).bytes });
     return true;
   });
   for (const { bucket, value } of records) {
@@ -46,7 +55,7 @@ function audit(rows: Rows, index: IndexDefinition): { readonly isSound: boolean;
   return { isSound: false, what: `${counts} (first key: ${keyLabel(bytesOfString(key))})` };
 }
 
-/** The rows at the end of the tables. It walks only forward. */
+/** The rows at the end of the tables. */
 class TreeRows implements Rows {
   readonly #tree: Tree;
   readonly #ids: Record<Space | "pages", number>;
@@ -67,8 +76,11 @@ class TreeRows implements Rows {
     return false;
   }
 
-  hashOf({ kind, value }: Version): HashFields | null {
-    return storedHash(kind, value, (id, number) => this.get("pages", pageKey(id, number), 0)?.value.slice() ?? null);
+  hashOf(version: Version): HashFields | null {
+    return storedHash(version.kind, storedValue(version), (id, number) => {
+      const page = this.get("pages", pageKey(id, number), 0);
+      return page && detached(page).bytes;
+    });
   }
 
   get(space: Space | "pages", key: Uint8Array, start: number): Version | null {
@@ -76,19 +88,24 @@ class TreeRows implements Rows {
     const found = this.#tree.find(bucket, key, start, key.length, murmur3(key, start, key.length, bucket), MAX_STAMP);
     if (found === null || !isVisible(found.kind, found.expiryMs, this.#nowMs)) return null;
     const { kind, expiryMs, stampHigh, stampLow } = found;
-    return { kind, value: found.valueBytes.subarray(found.valueStart, found.valueEnd), expiryMs, stampHigh, stampLow };
+    return {
+      kind,
+      bytes: found.valueBytes,
+      start: found.valueStart,
+      end: found.valueEnd,
+      expiryMs,
+      stampHigh,
+      stampLow,
+    };
   }
 
-  walk(space: Space, { low, high }: Range, _isReverse: boolean, visit: Parameters<Rows["walk"]>[3]): boolean {
-    const bucket = this.#ids[space];
+  walk(space: Space, { low, high }: Range, isReverse: boolean, visit: Parameters<Rows["walk"]>[3]): boolean {
     using cursor = this.#tree.cursor([], null);
-    let last: string | null = null;
-    for (cursor.seek(bucket, bytesOfString(low)); cursor.valid && cursor.bucket === bucket; cursor.next()) {
-      const key = byteString(cursor.key);
-      if (high !== "" && key >= high) break;
-      if (key !== last && isVisible(cursor.kind, cursor.expiryMs, this.#nowMs) && !visit(cursor.key, cursor))
-        return false;
-      last = key;
+    const range = { low: bytesOfString(low), high: high === "" ? null : bytesOfString(high) };
+    for (const row = cursor.newestIn(this.#ids[space], range, isReverse); row.valid; row.next()) {
+      if (!isVisible(row.kind, row.expiryMs, this.#nowMs)) continue;
+      row.locate();
+      if (!visit(row, true)) return false;
     }
     return true;
   }

@@ -11,7 +11,7 @@
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../../core/bytes/bytes.ts";
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../../core/ids.ts";
 import { MAX_STAMP } from "../../../core/stamp.ts";
-import type { TwoWayCursor, VersionKind } from "../../../record/version.ts";
+import type { SourceCursor, VersionKind } from "../../../record/version.ts";
 import { BlockVersion } from "../../sstable/block-cursor.ts";
 import { BlockPlace, BUCKET_BYTES, tableKeyBucket, writeTableKey } from "../../sstable/block-format.ts";
 import { ReadAhead } from "../../sstable/read-ahead.ts";
@@ -29,7 +29,7 @@ interface Barrier {
 
 const ORIGIN_MAX = 0xffff;
 
-export class DamagedRunCursor implements TwoWayCursor {
+export class DamagedRunCursor implements SourceCursor {
   readonly #run: readonly TablePart[];
   #index = 0;
   #sound: RunCursor | null = null;
@@ -91,6 +91,12 @@ export class DamagedRunCursor implements TwoWayCursor {
       cursor.previous();
       if (!cursor.valid) this.#enterBefore(this.#index - 1, this.#run[this.#index]!.footer.smallest);
     }
+  }
+
+  /** A barrier may hide the newest version of its key, so it moves before all of them. */
+  toNewest(): void {
+    if (this.#barrier === null) this.#sound!.toNewest();
+    else this.#barrier = { ...this.#barrier, isBehind: false };
   }
 
   next(): void {

@@ -32,10 +32,11 @@ export class Groups {
 
   /** The document counts once for each of its distinct values. Throws TOO_LARGE. */
   addDocument(document: Document, field: Field): void {
-    const seen = new Set([OBJECT]);
-    for (const value of document.valuesOf(field)) {
-      if (!seen.has(value)) this.add(value, 1);
-      seen.add(value);
+    const values = document.valuesOf(field);
+    const seen = Array.isArray(values) && values.length < 2 ? null : new Set<string>();
+    for (const value of values) {
+      if (value !== OBJECT && !seen?.has(value)) this.add(value, 1);
+      seen?.add(value);
     }
   }
 

@@ -5,9 +5,9 @@
 import { type IndexDefinition, type IndexField, quoted } from "../../../indexing/definition.ts";
 import { ENTRIES_MAX, tagOf } from "../../../indexing/entry-format.ts";
 import type { IndexQuery } from "../../../indexing/index-reads.ts";
-import { documentOf, type JsonDocument } from "../../../indexing/json-document.ts";
+import { borrowedDocument, type JsonDocument } from "../../../indexing/json-document.ts";
 import type { TypeSample } from "../../../indexing/query-types.ts";
-import { Budget, type Rows, rangeOfPrefix, type Version, walkStep } from "../../../indexing/rows.ts";
+import { Budget, keyOf, type Row, type Rows, rangeOfPrefix, walkStep } from "../../../indexing/rows.ts";
 import { OBJECT, TAGS } from "../../../indexing/value-format.ts";
 import { pathOutcome } from "./path-sample.ts";
 
@@ -27,9 +27,10 @@ export function sampleTypes(rows: Rows, query: Extract<IndexQuery, { kind: "type
   const seen = new Set<string>();
   for (const isReverse of [false, true]) {
     const budget = new Budget(Math.min(VISITS_PER_END, query.visitsMax / 2));
-    const visit = (key: string, version: Version): void => {
-      budget.read(version);
-      const document = seen.has(key) ? null : documentOf(version.value);
+    const visit = (row: Row): void => {
+      const key = keyOf(row);
+      budget.read(row);
+      const document = seen.has(key) ? null : borrowedDocument(row);
       seen.add(key);
       if (document !== null) for (const [at, field] of fields.entries()) sample[at] += classify(document, field);
     };

@@ -3,10 +3,10 @@
  * candidate: its present entry decides. Its value is read only if it is needed and the vector is near enough.
  * Shard thread.
  */
-import { bytesOfString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { bytesOfString, EMPTY_BYTES, hasStringAt } from "../../../core/bytes/bytes.ts";
 import { covers, type IndexField } from "../../../indexing/definition.ts";
-import { keyStartOf, VECTOR } from "../../../indexing/entry-format.ts";
-import { matches } from "../query/filter.ts";
+import { documentKeyOf, VECTOR } from "../../../indexing/entry-format.ts";
+import { type Test, testOf } from "../query/filter.ts";
 import { queriedDocumentAt, hitValue } from "../../../indexing/hash-document.ts";
 import {
   compareHits,
@@ -16,7 +16,7 @@ import {
   type WalkStep,
 } from "../../../indexing/nearest-step.ts";
 import { PAGE_BYTES_MAX } from "../query/query-run.ts";
-import { Budget, detached, type Rows, type Version, walkStep } from "../../../indexing/rows.ts";
+import { Budget, detached, type Rows, type Version, storedValue, walkStep } from "../../../indexing/rows.ts";
 import { exactDistance } from "../vectors/kernel.ts";
 import { KEY_START } from "./shard-graph.ts";
 
@@ -26,12 +26,14 @@ export class Ranking {
   readonly vector: Uint8Array;
   readonly #request: NearestRequest;
   readonly #field: IndexField;
+  readonly #test: Test | null;
   #distanceMax: number;
   #hitBytes = 0;
 
   constructor(request: NearestRequest, field: IndexField) {
     this.#request = request;
     this.#field = field;
+    this.#test = request.filter && testOf(request.filter);
     this.#distanceMax = request.radius ?? Number.POSITIVE_INFINITY;
     this.vector = Uint8Array.fromBase64(request.vector);
   }
@@ -51,9 +53,11 @@ export class Ranking {
     const met = new Set<string>();
     this.#distanceMax = Math.min(this.#distanceMax, distanceMax ?? Number.POSITIVE_INFINITY);
     const walk = { space: "entries", ranges, isReverse: false, from } as const;
-    const reached = walkStep(rows, walk, budget, (whole, entry, entryKey) => {
-      const key = whole.slice(keyStartOf(entry.value));
-      if (whole.startsWith(this.#request.head)) this.#consider(rows, { key, entryKey, entry }, budget);
+    const reached = walkStep(rows, walk, budget, (entry) => {
+      const key = documentKeyOf(entry);
+      const entryKey = entry.keyMemory.subarray(entry.keyStart, entry.keyEnd);
+      if (hasStringAt(entryKey, 0, entryKey.length, this.#request.head))
+        this.#consider(rows, { key, entryKey, entry }, budget);
       else if (!met.has(key)) {
         met.add(key);
         this.consider(rows, key, budget);
@@ -67,7 +71,7 @@ export class Ranking {
     const { filter, prefixes, keysOnly, hashFields } = this.#request;
     const { metric } = this.#field.vector!;
     const { stampHigh, stampLow } = entry;
-    const distance = exactDistance(metric, this.vector, entry.value);
+    const distance = exactDistance(metric, this.vector, storedValue(entry));
     budget.read(entry);
     if (distance > this.#distanceMax || !covers(prefixes, key)) return;
     // The vector of a hash may be a field that has expired.
@@ -83,7 +87,7 @@ export class Ranking {
     if (filter !== null || !isProven) {
       budget.read(version);
       const document = queriedDocumentAt(rows, hashFields !== undefined, version, budget);
-      if (document === null || (filter !== null && !matches(filter, document))) return;
+      if (document === null || this.#test?.(document) === false) return;
       const floats = isProven ? undefined : document.vectorOf(this.#field);
       if (floats === null) return;
       if (floats !== undefined) present = exactDistance(metric, this.vector, floats);

@@ -9,7 +9,7 @@ import { unreachable } from "../../../core/assert.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../../core/errors.ts";
 import { HEAD_BYTES, type IndexPart, VECTOR } from "../../../indexing/entry-format.ts";
-import { Budget, type Rows, rangeOfPrefix, walkStep } from "../../../indexing/rows.ts";
+import { Budget, type Rows, rangeOfPrefix, storedValue, walkStep } from "../../../indexing/rows.ts";
 import type { ShardEnvironment } from "../../../shard/shard-options.ts";
 import type { FileFate, GraphLink, GraphOrder, GraphReply } from "./graph-protocol.ts";
 
@@ -111,9 +111,13 @@ export class ShardGraph {
     const budget = new Budget(COMPARED_VISITS_PER_STEP);
     const walk = { space: "entries", ranges: [rangeOfPrefix(this.place.part.head)], isReverse: false, from } as const;
     const reached = caught(() =>
-      walkStep(rows, walk, budget, (_, entry, key) => {
+      walkStep(rows, walk, budget, (entry) => {
         budget.read(entry);
-        this.put(key.subarray(KEY_START), entry.value, entry.expiryMs);
+        this.put(
+          entry.keyMemory.subarray(entry.keyStart + KEY_START, entry.keyEnd),
+          storedValue(entry),
+          entry.expiryMs,
+        );
       }),
     );
     this.#hasMetDamage = reached instanceof EnvelopeError;

@@ -2,15 +2,15 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { allocatedBytes } from "../../../../src/core/bytes/allocation.ts";
-import { bytesOfString, byteString, utf8 } from "../../../../src/core/bytes/bytes.ts";
+import { bytesOfString, byteString, EMPTY_BYTES, utf8 } from "../../../../src/core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../../../src/core/errors.ts";
 import { auditStep, violationIn } from "../../../../src/indexing/audit.ts";
 import { parseDefinition } from "../../../../src/indexing/definition.ts";
-import { entriesOf, HAS_WIDE, isWide, keyStartOf, partsOf } from "../../../../src/indexing/entry-format.ts";
+import { entriesOf, HAS_STALE, HAS_WIDE, isWide, keyStartOf, partsOf } from "../../../../src/indexing/entry-format.ts";
 import { documentOf } from "../../../../src/indexing/json-document.ts";
 import { cursorAt, planQuery } from "../../../../src/modules/search/query/planner.ts";
 import { runQuery } from "../../../../src/modules/search/query/query-run.ts";
-import { queryStep } from "../../../../src/modules/search/query/query-step.ts";
+import { keptAnswer, queryStep } from "../../../../src/modules/search/query/query-step.ts";
 import { jsonOfValue } from "../../../../src/indexing/value-format.ts";
 import { rangeOfPrefix } from "../../../../src/indexing/rows.ts";
 import { changesOfStep } from "../../../../src/modules/search/shard/upkeep.ts";
@@ -50,11 +50,13 @@ class MemoryRows {
 
   put(key: string, value: unknown, stampLow = 1, isIndexed = true): void {
     const bytes = utf8(value === undefined ? "no JSON" : JSON.stringify(value));
-    const version = (stored) => ({ value: stored, expiryMs: 0, stampHigh: 0, stampLow });
+    const version = (stored) => ({ bytes: stored, start: 0, end: stored.length, expiryMs: 0, stampHigh: 0, stampLow });
+    if (this.spaces.values.has(key))
+      for (const { head } of INDEXES.flatMap(partsOf)) this.spaces.entries.set(head + HAS_STALE, version(EMPTY_BYTES));
     this.spaces.values.set(key, version(bytes));
     // Old entries stay. Only a document that becomes wide, or stops being so, would be met twice through them.
     const isWideValue = bytes.length > 1000;
-    for (const [old, { value }] of this.spaces.entries)
+    for (const [old, { bytes: value }] of this.spaces.entries)
       if (old.slice(keyStartOf(value)) === key && (isWideValue || isWide({ key: old })))
         this.spaces.entries.delete(old);
     for (const part of isIndexed ? INDEXES.flatMap(partsOf) : []) {
@@ -73,14 +75,24 @@ class MemoryRows {
     return false;
   }
 
-  values(keys) {
-    this.readCount += keys.length;
-    return keys.values().map((key) => this.get("values", key, 0));
+  lookUp({ count, bytes, keyStarts, ends }) {
+    this.readCount += count;
+    this.found = numbers(count).map((at) => this.get("values", bytes.subarray(0, ends[at + 1]), keyStarts[at]));
+  }
+
+  foundAt(at) {
+    return this.found[at];
   }
 
   walk(space, { low, high }, isReverse, visit): boolean {
     const keys = [...this.spaces[space].keys()].filter((key) => key >= low && (high === "" || key < high)).sort();
-    return (isReverse ? keys.reverse() : keys).every((key) => visit(bytesOfString(key), this.spaces[space].get(key)));
+    const rowOf = (key) => ({
+      ...this.spaces[space].get(key),
+      keyMemory: bytesOfString(key),
+      keyStart: 0,
+      keyEnd: key.length,
+    });
+    return (isReverse ? keys.reverse() : keys).every((key) => visit(rowOf(key), true));
   }
 }
 
@@ -174,7 +186,7 @@ const query = fc.record(
 function run(shards, plan, terms, visitsMax) {
   const answer = ({ shard, step }) => {
     shards[shard].timelyVisits = visitsMax === "slow" ? 4 : Infinity;
-    return queryStep(shards[shard], { ...step, visitsMax: visitsMax === "slow" ? 1000 : visitsMax });
+    return keptAnswer(queryStep(shards[shard], { ...step, visitsMax: visitsMax === "slow" ? 1000 : visitsMax }, true));
   };
   const steps = runQuery(plan, [...shards.keys()], terms);
   let next = steps.next([]);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../../src/core/random.ts";
 import { parseDefinition } from "../../../../src/indexing/definition.ts";
-import { matches } from "../../../../src/modules/search/query/filter.ts";
+import { testOf } from "../../../../src/modules/search/query/filter.ts";
 import { documentOf } from "../../../../src/indexing/json-document.ts";
 import { planQuery } from "../../../../src/modules/search/query/planner.ts";
 import { parseSearchQuery } from "../../../../src/modules/search/ports/query-syntax.ts";
@@ -72,10 +72,7 @@ test(`random queries match the documents that their trees match (seed ${FIRST_SE
   for (let round = 0; round < scaled(500); round++) {
     const [query, isMatch] = randomTerm(random, 3);
     const filter = filterOf(query);
-    expect([query, documents.map((one) => matches(filter, one))]).toEqual([
-      query,
-      docs.map((doc) => Boolean(isMatch(doc))),
-    ]);
+    expect([query, documents.map(testOf(filter))]).toEqual([query, docs.map((doc) => Boolean(isMatch(doc)))]);
   }
 });
 
