@@ -70,10 +70,37 @@ function isObject(part: unknown): part is Record<string, unknown> {
 /** A copy of the value in which each candidate is replaced. */
 export function replaced(part: unknown, { below, inner }: Place, standIn: (one: Candidate) => unknown): unknown {
   if (inner === null) return standIn(below[0]!);
-  // The spread makes `__proto__` an own property, so the assignment below sets no prototype.
-  const copy = (Array.isArray(part) ? part.slice() : { ...(part as object) }) as Record<string, unknown>;
+  const copy = shallowCopy(part);
   for (const [name, place] of inner) copy[name] = replaced(copy[name], place, standIn);
   return copy;
+}
+
+/**
+ * Like `replaced`, but a candidate is replaced whenever it is read. `read` names that read: it tells how often each
+ * place on the way had been read from its container. So it does not depend on the reads of other branches of a union.
+ */
+export function replacedOnRead(
+  part: unknown,
+  place: Place,
+  standIn: (one: Candidate, read: string) => unknown,
+  read = "",
+): unknown {
+  if (place.inner === null) return standIn(place.below[0]!, read);
+  const copy = shallowCopy(part);
+  for (const [name, inner] of place.inner) {
+    const item = copy[name];
+    let count = 0;
+    Object.defineProperty(copy, name, {
+      get: () => replacedOnRead(item, inner, standIn, `${read} ${count++}`),
+      set: (value) => Object.defineProperty(copy, name, { value, writable: true }),
+    });
+  }
+  return copy;
+}
+
+/** The spread makes `__proto__` an own property, so an assignment to the copy sets no prototype. */
+function shallowCopy(part: unknown): Record<string, unknown> {
+  return (Array.isArray(part) ? part.slice() : { ...(part as object) }) as Record<string, unknown>;
 }
 
 /** The part of an output that has the path of a place. */

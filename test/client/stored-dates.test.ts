@@ -1,5 +1,5 @@
 /** A schema with dates reads what it has written as JSON. */
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import * as v from "valibot";
 import { z } from "zod";
 import { Values } from "../../src/client/values.ts";
@@ -137,6 +137,8 @@ test("a date reaches its branch of a union, although a later branch accepts the 
   const value = { total: 1, shippedAt: AT, carrier: "DHL" };
   expect(read(orders({}), value)).toEqual(value);
   expect(read(orders({ shippedAt: z.instanceof(Date) }), value)).toEqual(value);
+  const tagged = z.custom((at) => Object.prototype.toString.call(at) === "[object Date]");
+  expect(read(orders({ shippedAt: tagged }), value)).toEqual(value);
   expect(read(orders({ shippedAt: z.date().transform(() => undefined) }), value).carrier).toBe("DHL");
   expect(
     await read(
@@ -151,6 +153,57 @@ test("a date reaches its branch of a union, although a later branch accepts the 
   await bucket.put("a", value);
   await bucket.update("a", (old) => ({ ...old, total: 2 }));
   expect(await db.bucket("0").get("a")).toEqual({ total: 2, shippedAt: TEXT, carrier: "DHL" });
+});
+
+describe.each([
+  ["zod", z],
+  ["valibot", v],
+])("with too many dates for all combinations, in %s", (_, s) => {
+  const each = (count, make) => Object.fromEntries(Array.from({ length: count }, (_, i) => [`f${i}`, make(i)]));
+  const events = s.array(
+    s.union([
+      s.object({ kind: s.literal(0), at: s.date(), to: s.string() }),
+      s.object({ kind: s.literal(1), at: s.string(), to: s.date() }),
+    ]),
+  );
+  const log = Array.from({ length: 40 }, (_, i) =>
+    i % 3 ? { kind: 0, at: AT, to: TEXT } : { kind: 1, at: TEXT, to: AT },
+  );
+
+  test.each([0, 1])("branches that disagree on every field lose none; branch %d", (odd) => {
+    const branch = (rest) =>
+      s.object({ kind: s.literal(rest), ...each(30, (i) => (i % 2 === rest ? s.date() : s.string())) });
+    const value = { kind: odd, ...each(30, (i) => (i % 2 === odd ? AT : TEXT)) };
+    expect(read(s.union([branch(0), branch(1), s.object({})]), value)).toEqual(value);
+  });
+
+  test("the items of an array in a union each find their own branch", () => {
+    for (const rest of [s.object({}), s.null()])
+      expect(read(s.union([s.object({ log: events }), rest]), { log })).toEqual({ log });
+  });
+
+  test("a branch that fails for another reason is passed over", () => {
+    const schema = s.union([s.object({ id: s.number(), days: s.array(s.date()) }), s.object({ id: s.string() })]);
+    let count = 0;
+    const validate = (given) => ++count && schema["~standard"].validate(given);
+    const counting = { "~standard": { version: 1, vendor: "test", validate } };
+    expect(read(counting, { id: "a", days: log.slice(0, 12).map(() => AT) })).toEqual({ id: "a" });
+    expect(count).toBeLessThan(100);
+  });
+
+  test("an inner union of a branch that fails does not mislead the next branch", () => {
+    const branch = (version) => s.object({ version: s.literal(version), log: events });
+    const schema = s.object({ order: s.union([branch(1), branch(2), s.object({ at: s.date() })]) });
+    const order = (version) => ({ order: { version, log, at: AT } });
+    for (const version of [1, 2]) expect(read(schema, order(version))).toEqual({ order: { version, log } });
+  });
+
+  test("a transform may drop the dates that it has got", () => {
+    const [schema, count] = [s.object({ log: events }), ({ log }) => ({ count: log.length })];
+    expect(read(s === z ? schema.transform(count) : v.pipe(schema, v.transform(count)), { log })).toEqual({
+      count: 40,
+    });
+  });
 });
 
 test("a string that a transform moves is kept, and one that it cannot take as a Date is read synchronously", () => {
