@@ -68,6 +68,18 @@ export function showShards(shards: readonly number[]): string {
   return `shard ${named.join(", ")}${shards.length > named.length ? ` and ${shards.length - named.length} more` : ""}`;
 }
 
+/**
+ * A member with little room fetches its snapshots in turns, which their leaders do not know. So while one advances,
+ * those that have not begun are not hindered. `lags` are those of one member.
+ */
+export function withoutWaitsForTurns(lags: readonly ShardLag[]): readonly ShardLag[] {
+  if (!lags.some(({ fetchedBytes = 0, cause }) => fetchedBytes > 0 && cause === undefined)) return lags;
+  return lags.map((lag) => {
+    const { cause, ...waiting } = lag;
+    return lag.fetchedBytes === 0 && (cause === "room" || cause === "bandwidth") ? waiting : lag;
+  });
+}
+
 /** `lags` is not empty. */
 export function lagReportOf(name: string, lags: readonly ShardLag[]): LagReport {
   const shardsOf = (some: readonly ShardLag[]): number[] => some.map(({ shard }) => shard).sort((a, b) => a - b);

@@ -30,10 +30,10 @@ function behind(before, after = before) {
   return cluster;
 }
 
-/** Starts the late member with room for so many values, on links of 200 KB/s. */
-function giveRoomFor(cluster, valueCount) {
+/** Starts the late member with room for so many values, on narrow links. */
+function giveRoomFor(cluster, valueCount, kiloBytesPerSecond = 200) {
   const { late, wire } = cluster;
-  for (const { name } of cluster.running) wire.narrow(name, late.name, 200);
+  for (const { name } of cluster.running) wire.narrow(name, late.name, kiloBytesPerSecond);
   late.disk.leaveRoom(valueCount * VALUE_BYTES);
   cluster.start(late.name);
 }
@@ -64,6 +64,24 @@ test("with room for all, the snapshots are fetched at once", () => {
   giveRoomFor(cluster, 1000);
   cluster.until(() => movingCount(cluster) === 3);
   expect(installedCount(cluster)).toBe(0);
+});
+
+test("a member whose shards wait long for their turns counts as catching up", () => {
+  const cluster = behind([100, 100, 100]);
+  giveRoomFor(cluster, 130, 30);
+  const causes = [];
+  for (let second = 0; second < 200 && installedCount(cluster) < 3; second++) {
+    cluster.settle(1_000);
+    causes.push(cluster.causes[0]);
+  }
+  expect([installedCount(cluster), causes.length > 60, causes.filter(Boolean)]).toEqual([3, true, []]);
+});
+
+test("a member is said to lack room once no snapshot fits", () => {
+  const cluster = behind([50, 5], [50, 300]);
+  giveRoomFor(cluster, 100);
+  cluster.until(() => cluster.causes[0] === "room", 90_000);
+  expect(installedCount(cluster)).toBe(1);
 });
 
 test("the turn continues with the next leader when the first one dies", () => {
