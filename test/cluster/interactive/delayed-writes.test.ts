@@ -4,6 +4,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { longTest } from "../../scale.ts";
 import { PLACES, SET_UPS, SetUpCluster } from "../../server/resp/set-ups.ts";
 
 /** The write waits for 1,000 ms. */
@@ -35,6 +36,11 @@ describe.each(PLACES)("through %s", (place) => {
     ["MSET y other z other", 0],
     ["MSET y other z other", 1],
     ["MSET y other z other", 2],
+    ["MSET x other y other z other", 0],
+    ["MSET x other y other z other", 1],
+    ["MSET x other y other z other", 2],
+    ["MSET x other y other z other; SET y other; MGET x y z", 0],
+    ["MSET x other y other z other; SET y other; MGET x y z", 2],
     ["SET y other", 1],
     ["GET y", 1],
     ["MGET y z", 0],
@@ -44,7 +50,7 @@ describe.each(PLACES)("through %s", (place) => {
     const { cluster, holder, other, keysIn, promptly } = setUp(place);
     const [x, z] = keysIn(1, 2);
     const [y] = keysIn(shard, 1, "y");
-    const commands = text.replace(/\b[yz]\b/g, (name) => ({ y, z })[name]).split(/ ?; /);
+    const commands = text.replace(/\b[xyz]\b/g, (name) => ({ x, y, z })[name]).split(/ ?; /);
     holder.ask("BEGIN", `LOCK EXCLUSIVE ${x}`, `INCR ${x}`, `SET ${y} own`);
     other.send(`SET ${x} other`, ...commands);
     cluster.settle(50);
@@ -53,7 +59,7 @@ describe.each(PLACES)("through %s", (place) => {
     const replies = other.take(1 + commands.length);
     expect(cluster.scheduler.nowMs - committedMs).toBeLessThan(PROMPT_MS);
     expect([replies[0], holder.ask(`GET ${x}`)]).toEqual(["OK", "other"]);
-    expect(/GET/.test(text) ? replies[1] : holder.ask(`GET ${y}`)).toStartWith(/other/.test(text) ? "other" : "own");
+    expect(/^M?GET/.test(text) ? replies[1] : holder.ask(`GET ${y}`)).toStartWith(/other/.test(text) ? "other" : "own");
   });
 
   test("the commands behind a waiting write delay no other client, and keep their order", () => {
@@ -94,4 +100,19 @@ describe.each(PLACES)("through %s", (place) => {
     cluster.settle(50);
     expect([promptly(third, "FLUSHDB"), promptly(holder, "COMMIT"), ...other.take(1)]).toEqual(["OK", "OK", "OK"]);
   });
+});
+
+longTest("large transactions behind a waiting write leave their turns to a large commit", () => {
+  const { cluster, holder, keysIn, promptly } = setUp("a leader");
+  const [x] = keysIn(1, 1);
+  const keys = (prefix: string, count: number) => Array.from({ length: count }, (_, i) => `${prefix}${i}`);
+  holder.ask("BEGIN", `LOCK EXCLUSIVE ${x}`, `INCR ${x}`, mset(keys("own", 2500), "own"));
+  const others = keys("c", 15).map((prefix) => {
+    const other = cluster.client("a leader", "b");
+    other.send(`SET ${x} other`, "MULTI", mset(keys(`${prefix}:`, 2400), "other"), "EXEC");
+    return other;
+  });
+  cluster.settle(600);
+  expect(promptly(holder, "COMMIT")).toBe("OK");
+  expect(others.map((other) => other.take(4).at(-1))).toEqual(new Array(15).fill("OK"));
 });
