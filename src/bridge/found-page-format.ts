@@ -10,7 +10,7 @@
  */
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import { copyBytes, setU64, text, utf8, viewOf } from "../core/bytes/bytes.ts";
-import type { PageEntry } from "../core/bytes/page-buffer.ts";
+import { EntryInPlace, type PageEntry } from "../core/bytes/page-buffer.ts";
 import { unclearedBytes } from "../core/bytes/slab-bytes.ts";
 import { parseIfJson } from "../core/text/exact-json.ts";
 import type { Found, FoundPage } from "../indexing/query-types.ts";
@@ -43,7 +43,7 @@ export function encodeFound({ page, cursor, index }: FoundPage): Uint8Array {
   return bytes.subarray(0, at);
 }
 
-/** Keys and values are views of the bytes. Throws PROTOCOL. */
+/** The entries lie in the bytes. Throws PROTOCOL. */
 export function decodeFound(bytes: Uint8Array): Found {
   const from = new ByteReader("PROTOCOL", "the page of a query").over(bytes);
   if (from.u8() !== PACKED_MARK) throw from.invalid("an unknown form");
@@ -52,9 +52,13 @@ export function decodeFound(bytes: Uint8Array): Found {
   const [cursor, index] = texts as (string | null)[];
   const entries: PageEntry[] = [];
   for (let left = from.count(HIT_HEAD_BYTES); left > 0; left--) {
-    const expiryMs = from.u64();
-    const key = from.raw(from.u32());
-    entries.push({ key, value: from.raw(from.u32()), expiryMs });
+    const entry = new EntryInPlace(bytes);
+    entry.expiryMs = from.u64();
+    entry.keyStart = from.skip(from.u32());
+    entry.keyEnd = from.offset;
+    entry.valueStart = from.skip(from.u32());
+    entry.valueEnd = from.offset;
+    entries.push(entry);
   }
   from.finish();
   return { entries, cursor: cursor ?? null, index: index ?? null };

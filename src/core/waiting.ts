@@ -92,7 +92,7 @@ export function awaitedAll<Item, Value>(
 
 /** Runs all works at once, and throws the first error when all have ended, even one that a work has returned. */
 export function* runAll<Value>(works: readonly Waiting<Value>[]): Waiting<Value[]> {
-  const outcomes = yield* awaitedAll(works, runCatching<Value>);
+  const outcomes = works.length === 1 ? [yield* works[0]!] : yield* awaitedAll(works, runCatching<Value>);
   for (const outcome of outcomes) if (outcome instanceof EnvelopeError) throw outcome;
   return outcomes as Value[];
 }

@@ -9,6 +9,7 @@ import { decodeRequest, encodeRequest, RequestType } from "../../src/wire/binary
 import { PackReader } from "../../src/wire/message-pack.ts";
 import { SAMPLE_REPLIES, SAMPLE_REQUESTS } from "./binary-samples.ts";
 import { scaled } from "../scale.ts";
+import { withPlainEntries } from "./find-samples.ts";
 
 const OPERATIONS_MAX = 1000;
 
@@ -36,7 +37,7 @@ function replyBody(reply: (typeof SAMPLE_REPLIES)[number]): Body {
   return {
     bytes: into.copy(),
     message: reply,
-    decode: (bytes) => decodeReply(type, new PackReader().over(bytes)),
+    decode: (bytes) => withPlainEntries(decodeReply(type, new PackReader().over(bytes))),
   };
 }
 

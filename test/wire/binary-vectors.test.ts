@@ -9,6 +9,7 @@ import { type BinaryReply, decodeReply, ReplyType } from "../../src/wire/binary-
 import { type BinaryRequest, decodeRequest, RequestType } from "../../src/wire/binary-request-format.ts";
 import { PackReader } from "../../src/wire/message-pack.ts";
 import { type BrokenVector, frameOf, fromJson, readVectors, type Vector } from "./binary-vectors.ts";
+import { withPlainEntries } from "./find-samples.ts";
 
 const OPERATIONS_MAX = 1000;
 
@@ -19,7 +20,10 @@ function decoded(frame: string): { readonly requestId: number; readonly message:
   if (whole === null) throw new Error("half a frame");
   const { type, requestId, body } = whole;
   const from = new PackReader().over(body);
-  return { requestId, message: type < 128 ? decodeRequest(type, from, OPERATIONS_MAX) : decodeReply(type, from) };
+  return {
+    requestId,
+    message: type < 128 ? decodeRequest(type, from, OPERATIONS_MAX) : withPlainEntries(decodeReply(type, from)),
+  };
 }
 
 test.each(["requests.golden.json", "replies.golden.json"])("%s: messages to frames and back", (name) => {

@@ -20,6 +20,7 @@ import { PackReader } from "../../../src/wire/message-pack.ts";
 import { SAMPLE_REPLIES, SAMPLE_REQUESTS } from "../../wire/binary-samples.ts";
 import { chanceBytes } from "../mutation.ts";
 import { type FuzzTarget, nearly, readTwice, type StreamReading } from "../target.ts";
+import { withPlainEntries } from "../../wire/find-samples.ts";
 
 const OPERATIONS_MAX = 64;
 const EXPANDED_BYTES_MAX = 1024 * 1024;
@@ -120,7 +121,8 @@ function replyBytes(type: number, reader: PackReader): Uint8Array | null {
   if (reply === null) return null;
   const bytes = replyBody(reply);
   const again = decodeReply(type, new PackReader().over(bytes));
-  if (!Bun.deepEquals(again, reply)) throw new Error("a reply is not what it was encoded from");
+  if (!Bun.deepEquals(withPlainEntries(again), withPlainEntries(reply)))
+    throw new Error("a reply is not what it was encoded from");
   return bytes;
 }
 
