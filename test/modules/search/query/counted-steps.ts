@@ -1,0 +1,26 @@
+/** Watches and shortens the steps of queries in the databases of this process. */
+import { spyOn } from "bun:test";
+import { NodeIndexes } from "../../../../src/modules/search/node.ts";
+import { ShardIndexes } from "../../../../src/modules/search/shard/shard-indexes.ts";
+import { StoreRows } from "../../../../src/modules/search/shard/store-rows.ts";
+
+export function limitVisits(visitsMax: number): Disposable {
+  const { query } = ShardIndexes.prototype;
+  return spyOn(ShardIndexes.prototype, "query").mockImplementation(function (bucket, step, nowMs) {
+    return query.call(this, bucket, { ...step, visitsMax: Math.min(visitsMax, step.visitsMax) }, nowMs);
+  });
+}
+
+/** The steps that shards take during the work, the kinds of the requests to them, and the documents that are looked up. */
+export async function counted<Value>(work: () => PromiseLike<Value>) {
+  using steps = spyOn(ShardIndexes.prototype, "query");
+  using reads = spyOn(NodeIndexes.prototype, "read");
+  using lookUps = spyOn(StoreRows.prototype, "foundAt");
+  const value = await work();
+  return {
+    value,
+    steps: steps.mock.calls.map(([, { plan, from }]) => JSON.stringify([plan.ranges, from])),
+    requests: reads.mock.calls.map(([, , { kind }]) => kind),
+    lookUpCount: lookUps.mock.calls.length,
+  };
+}
