@@ -19,6 +19,7 @@ import { PACKED_MARK } from "./query-hits-format.ts";
 const HEAD_BYTES = 9;
 const HIT_HEAD_BYTES = 16;
 
+/** Clears the buffer of the page. */
 export function encodeFound({ page, cursor, index }: FoundPage): Uint8Array {
   const { count, keys, keyStarts, positionStarts, values, valueStarts, expiries } = page;
   const json = utf8(JSON.stringify([cursor, index]));
@@ -40,6 +41,7 @@ export function encodeFound({ page, cursor, index }: FoundPage): Uint8Array {
     write(keys, keyStarts[hit]!, positionStarts[hit + 1]!);
     write(values, valueStarts[hit]!, valueStarts[hit + 1]! - 1);
   }
+  page.clear();
   return bytes.subarray(0, at);
 }
 
