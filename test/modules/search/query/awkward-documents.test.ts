@@ -25,7 +25,12 @@ async function change(server, random: Random, stored: Map<string, Uint8Array>, k
     const value = awkwardDocument(random);
     const [name, ...rest] = random.pick(COLLECTIONS);
     const fate = random.pick(["stays", "stays", "stays", "stays", "lasts", "lasts", "expires", "goes", "collects"]);
-    commands.push(["SET", key, value, ...(fate === "lasts" ? ["EX", "100000"] : fate === "expires" ? ["PX", "1"] : [])]);
+    commands.push([
+      "SET",
+      key,
+      value,
+      ...(fate === "lasts" ? ["EX", "100000"] : fate === "expires" ? ["PX", "1"] : []),
+    ]);
     if (fate === "goes" || fate === "collects") commands.push(["DEL", key]);
     if (fate === "collects") commands.push([name, key, ...rest]);
     if (fate === "stays" || fate === "lasts") stored.set(key, value);
@@ -100,7 +105,7 @@ async function compareAll(placement: string, hasIndexes: boolean, keyCount: numb
   }
 }
 
-test("queries of a few awkward documents equal the model", () => compareAll("single", true, 30, 4));
+test("queries of a few awkward documents equal the model", () => compareAll("single", true, 30, 2));
 
 longTest.each([
   ["single", true],

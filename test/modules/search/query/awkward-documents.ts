@@ -57,7 +57,17 @@ export function awkwardDocument(random: Random): Uint8Array {
 /** Most results are no JSON. */
 function spoil(random: Random, bytes: number[]): void {
   const at = random.chance(0.3) ? bytes.length : random.below(bytes.length);
-  const inserted = [[0], [0, 0x31], [0xff], [0xc3], [0xc0, 0x80], [0xed, 0xa0, 0x80], [0xef, 0xbb, 0xbf], [0x2c], [0x7d]];
+  const inserted = [
+    [0],
+    [0, 0x31],
+    [0xff],
+    [0xc3],
+    [0xc0, 0x80],
+    [0xed, 0xa0, 0x80],
+    [0xef, 0xbb, 0xbf],
+    [0x2c],
+    [0x7d],
+  ];
   if (random.chance(0.3)) bytes.length = at;
   else bytes.splice(at, 0, ...random.pick(inserted));
 }

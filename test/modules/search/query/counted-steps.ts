@@ -1,8 +1,8 @@
 /** Watches and shortens the steps of queries in the databases of this process. */
 import { spyOn } from "bun:test";
+import { KeyBatch } from "../../../../src/indexing/key-batch.ts";
 import { NodeIndexes } from "../../../../src/modules/search/node.ts";
 import { ShardIndexes } from "../../../../src/modules/search/shard/shard-indexes.ts";
-import { StoreRows } from "../../../../src/modules/search/shard/store-rows.ts";
 
 export function limitVisits(visitsMax: number): Disposable {
   const { query } = ShardIndexes.prototype;
@@ -15,7 +15,7 @@ export function limitVisits(visitsMax: number): Disposable {
 export async function counted<Value>(work: () => PromiseLike<Value>) {
   using steps = spyOn(ShardIndexes.prototype, "query");
   using reads = spyOn(NodeIndexes.prototype, "read");
-  using lookUps = spyOn(StoreRows.prototype, "foundAt");
+  using lookUps = spyOn(KeyBatch.prototype, "add");
   const value = await work();
   return {
     value,

@@ -48,6 +48,10 @@ class MemoryRows {
     return --this.timelyVisits <= 0;
   }
 
+  isDiskSlow() {
+    return this.isStepOver();
+  }
+
   put(key: string, value: unknown, stampLow = 1, isIndexed = true): void {
     const bytes = utf8(value === undefined ? "no JSON" : JSON.stringify(value));
     const version = (stored) => ({ bytes: stored, start: 0, end: stored.length, expiryMs: 0, stampHigh: 0, stampLow });
