@@ -1977,6 +1977,13 @@ export declare type FindRequest = Message<"envelopedb.v1.FindRequest"> & {
    * @generated from field: bool scan = 11;
    */
   scan: boolean;
+
+  /**
+   * Skips so many matches. It is refused beside a cursor, and Count ignores it.
+   *
+   * @generated from field: optional uint32 offset = 12;
+   */
+  offset?: number | undefined;
 };
 
 /**

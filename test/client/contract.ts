@@ -22,6 +22,7 @@ import {
 } from "../../src/client.ts";
 import { BAD_ARGUMENTS } from "./bad-arguments.ts";
 import { queries } from "./find-contract.ts";
+import { queryOptions } from "./find-options-contract.ts";
 import { histories, snapshots } from "./past-contract.ts";
 import { ranges } from "./ranges-contract.ts";
 import { writtenVersions } from "./written-versions.ts";
@@ -61,6 +62,7 @@ export function databaseContract(name: string, open: () => Promise<Database>): v
     scans(newBucket, () => db);
     ranges(newBucket, () => db);
     queries(newBucket, () => db);
+    queryOptions(newBucket, () => db);
     buckets(newBucket, () => db);
     mistakes(newBucket, () => db);
   });

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { parseExact } from "../../../core/text/exact-json.ts";
 import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
 import { packVector } from "../../../wire/find-request-format.ts";
+import { OPERATORS } from "../query/where.ts";
 import { askAbout, parsedIndex } from "./http-calls.ts";
 import { TIMEOUT } from "../../../server/http/json-operations.ts";
 import { bytesFields, bytesFrom, bytesJson } from "../../../server/http/json-values.ts";
@@ -43,11 +44,15 @@ const INDEX = z
   })
   .meta({ id: "Index" });
 const FILTER = {
-  where: OBJECT.optional().describe('Such as `{"country":"AT","population":{"gte":50000}}`.'),
+  where: OBJECT.optional().describe(
+    'Such as `{"population":{"gte":50000},"name":{"contains":"burg","caseSensitive":false}}`. ' +
+      `The operators are ${OPERATORS}.`,
+  ),
   ...bytesFields("prefix"),
   index: z.string().optional().describe("Uses only this index."),
 };
 const SCAN = z.boolean().optional().describe("Lets the query read all keys if no index fits.");
+const COUNTED = { ...FILTER, scan: SCAN, offset: z.int().min(0).optional().describe("A count ignores it.") };
 const USED = z.string().nullable().describe("The index that was used; null if the keys were scanned.");
 const QUERY = { access: "login", query: TIMEOUT, carriesValues: true, exactField: "where" } as const;
 
@@ -102,6 +107,7 @@ export const FIND_ROUTES: readonly Route[] = [
       reverse: z.boolean().optional(),
       includeMissing: z.boolean().optional().describe("Also returns values without the field of orderBy, last."),
       limit: z.int().min(1).optional().describe("Default: 100."),
+      offset: z.int().min(0).optional().describe("Skips so many matches. It is refused beside a cursor."),
       after: z.string().nullable().optional().describe("The cursor of the previous page."),
       keysOnly: z.boolean().optional(),
     }),
@@ -121,7 +127,7 @@ export const FIND_ROUTES: readonly Route[] = [
   route("countFound", "POST /v1/buckets/{bucket}/count", {
     summary: "The number of JSON values that match a query",
     ...QUERY,
-    body: z.strictObject({ ...FILTER, scan: SCAN }),
+    body: z.strictObject(COUNTED),
     reply: z.object({ count: z.int(), index: USED }),
     handle: async ({ params, body, caller }) => {
       const { count, index } = await askAbout(caller, "countFound", { ...params, ...split(body) });
@@ -131,7 +137,7 @@ export const FIND_ROUTES: readonly Route[] = [
   route("countFoundBy", "POST /v1/buckets/{bucket}/count-by", {
     summary: "The number of matches for each value of a field",
     ...QUERY,
-    body: z.strictObject({ field: z.string(), ...FILTER, scan: SCAN }),
+    body: z.strictObject({ field: z.string(), ...COUNTED }),
     reply: z.object({
       groups: z.array(z.object({ value: z.unknown().describe("A string, number or boolean."), count: z.int() })),
       index: USED,
