@@ -197,6 +197,30 @@ const CLASSES: Readonly<Record<ErrorCode, ErrorClass>> = {
   CANCELLED: CancelledError,
 };
 
+/**
+ * A process may have several copies of these classes. Under Vitest, `open` has one and `envelopedb/client` another. So
+ * the copies of a class share a symbol, and each accepts the instances of the others. A subclass inherits the symbol,
+ * but accepts only its own instances.
+ */
+function shareInstances(): void {
+  const classes = { ...CLASSES, EnvelopeError, SchemaError, LeaseLostError, PermanentJobError };
+  for (const [id, errorClass] of Object.entries(classes)) {
+    const mark = Symbol.for(`envelopedb.error.${id}`);
+    function value(this: unknown, tested: unknown): boolean {
+      if (this !== errorClass) return Function.prototype[Symbol.hasInstance].call(this, tested);
+      return typeof tested === "object" && tested !== null && mark in tested;
+    }
+    Object.defineProperty(errorClass.prototype, mark, { value: true });
+    Object.defineProperty(errorClass, Symbol.hasInstance, { value, configurable: true, writable: true });
+  }
+}
+
+// Sharing makes `instanceof` many times slower, and requests use it. So the first copy waits for a second one.
+const FIRST_COPY = Symbol.for("envelopedb.errors");
+const shareFirstCopy: (() => void) | undefined = Reflect.get(globalThis, FIRST_COPY);
+if (shareFirstCopy === undefined) Reflect.defineProperty(globalThis, FIRST_COPY, { value: shareInstances });
+else for (const share of [shareFirstCopy, shareInstances]) share();
+
 function newError(code: ErrorCode, message: string, retry?: Retry, cause?: unknown): EnvelopeError {
   // Bun prints these lines above an uncaught error of EnvelopeDB.
   // The message below says what went wrong, and the stack leads to the call in your program.
