@@ -32,7 +32,9 @@ const products = db.bucket<Product>("products");
 const carts = db.bucket<number>("carts");
 
 // The server enforces the schema for every client, so no program can sell more than there is.
-await products.schemas.add({ required: ["name", "stock"], properties: { stock: { type: "integer", minimum: 0 } } });
+// Adding it at every start would undo a newer version.
+if ((await products.schemas.get()) === undefined)
+  await products.schemas.add({ required: ["name", "stock"], properties: { stock: { type: "integer", minimum: 0 } } });
 await products.indexes.create("byCategory", { fields: { category: "string", cents: "number" } });
 await products.putMany([
   ["sencha", { name: "Sencha", category: "tea", cents: 650, stock: 10 }],

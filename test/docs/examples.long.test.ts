@@ -25,6 +25,7 @@ const GUIDES = [
   "embedded",
   "proofs",
   "schemas",
+  "changing-an-application",
   "vectors",
   "quorum-buckets",
   "recipes",

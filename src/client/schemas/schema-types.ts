@@ -1,5 +1,6 @@
 /** The interface of schemas and migrations. Types only. */
 import type { CallOptions, Key } from "../entry-types.ts";
+import type { Where } from "../find/find-types.ts";
 
 /** A JSON Schema of draft 2020-12, such as the result of zod's `toJSONSchema`. */
 export type JsonSchema = object | boolean;
@@ -35,7 +36,8 @@ export interface SchemaCheckOptions extends CallOptions {
 export interface Schemas<K = string> {
   /**
    * Adds the next version and returns its number. From then on, a write that it refuses rejects with
-   * SchemaViolationError. Stored values are not checked. Adding the enforced schema again changes nothing.
+   * SchemaViolationError. Stored values are not checked. Adding the enforced schema again changes nothing,
+   * but an earlier one is enforced again.
    */
   add(schema: JsonSchema, options?: CallOptions): Promise<number>;
   /** Returns the newest 100 versions, oldest first. */
@@ -55,6 +57,7 @@ export interface Schemas<K = string> {
 export type Migration<T, Old = unknown, K = string> = (value: Old, key: K) => T | undefined | Promise<T | undefined>;
 
 export interface MigrationProgress {
+  /** With `where`, only the matches count. */
   readonly scanned: number;
   readonly changed: number;
   /**
@@ -67,7 +70,9 @@ export interface MigrationProgress {
 }
 
 /** `timeoutMs` applies to each request. */
-export interface MigrateOptions extends CallOptions {
+export interface MigrateOptions<Old = unknown> extends CallOptions {
+  /** Changes only the values that match, as in `find`. It needs no index. */
+  readonly where?: Where<Old> | undefined;
   readonly prefix?: Key;
   readonly after?: string | null | undefined;
   /** Called after each page, when all keys up to the cursor are done. */

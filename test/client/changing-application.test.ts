@@ -1,0 +1,130 @@
+/** What protects the data of an application while it changes: migrations, and the warning about erased fields. */
+import { afterEach, expect, spyOn, test } from "bun:test";
+import { z } from "zod";
+import { DuplicateError, InvalidArgumentError, open, SchemaViolationError } from "../../src/embedded.ts";
+import { longTest } from "../scale.ts";
+
+const keyOf = (i) => `k${String(i).padStart(5, "0")}`;
+const rows = (count, row) => Array.from({ length: count }, (_, i) => [keyOf(i), row(i)]);
+
+let warnings;
+afterEach(() => warnings?.mockRestore());
+
+test("an update that erases a field which its schema does not know warns once for each bucket", async () => {
+  warnings = spyOn(process, "emitWarning").mockImplementation(() => undefined);
+  await using db = await open(":memory:");
+  const texts = () => warnings.mock.calls.map(([text]) => text);
+  const items = z.array(z.object({ at: z.date() }));
+  const Old = z.object({ name: z.string(), items });
+  const known = { name: "Ann", items: [{ at: new Date(0) }] };
+  const rename = (bucket, schema, key) => db.bucket(bucket, { schema }).update(key, (old) => ({ ...old, name: "A" }));
+  for (const name of ["flat", "nested"]) await db.buckets.create(name);
+  await db.bucket("flat").putMany(Object.entries({ known, a: { ...known, plan: "paid" }, b: { ...known, plan: 1 } }));
+  await db.bucket("nested").put("a", { ...known, items: [{ at: new Date(0), price: 5 }] });
+
+  await rename("flat", Old, "known");
+  await rename("flat", Old.loose(), "a");
+  await db.bucket("flat", { schema: Old.loose() }).update("known", ({ name }) => ({ name, items: [] }));
+  await db.bucket("flat", { schema: Old }).get("a");
+  expect(texts()).toEqual([]);
+
+  await rename("flat", Old, "a");
+  await rename("flat", Old, "b");
+  expect(await db.bucket("flat").path("a", "plan")).toBeUndefined();
+  const slow = Old.refine(async () => true);
+  await rename("nested", slow, "a");
+  expect(texts()).toEqual([
+    expect.stringMatching(/\$\.plan of the key "a" in the bucket "flat".*z\.looseObject/),
+    expect.stringContaining("$.items[0].price"),
+  ]);
+});
+
+test("every failure of a migration names its key, and none says that nothing was done", async () => {
+  await using db = await open({ path: ":memory:", shards: 1 });
+  const stop = new RangeError("no such plan; nothing was done");
+  const failures = [
+    [DuplicateError, () => ({ n: 0 })],
+    [SchemaViolationError, () => ({ n: -1 })],
+    [InvalidArgumentError, () => ({ n: "text" })],
+    [InvalidArgumentError, () => ({ n: 2, more: Number.NaN })],
+    [RangeError, () => Promise.reject(stop)],
+  ];
+  const bucket = db.bucket("0", { schema: z.looseObject({ n: z.number() }) });
+  await bucket.indexes.create("byN", { fields: { n: "number" }, unique: true });
+  await bucket.schemas.add({ properties: { n: { minimum: 0 } } });
+  await bucket.putMany(rows(4, (n) => ({ n })));
+  for (const [round, [errorClass, fail]] of failures.entries()) {
+    const error = await bucket.migrate((old) => (old.n === 2 ? fail() : { ...old, round })).catch((cause) => cause);
+    expect(error).toBeInstanceOf(errorClass);
+    expect(error.key).toBe(keyOf(2));
+    expect(error.message).toEndWith(`(key "${keyOf(2)}")`);
+    expect(error.message).not.toMatch(/nothing was/i);
+  }
+  await expect(bucket.migrate(() => Promise.reject("enough"))).rejects.toBe("enough");
+});
+
+test.each([{}, { where: { visits: { gte: 0 } } }])("a busy key is migrated: %j", async (options) => {
+  await using db = await open(":memory:");
+  const bucket = db.bucket("0");
+  await bucket.put("busy", { visits: 0 }, { ttlMs: 3_600_000 });
+  let visits = 0;
+  let writing = Promise.resolve();
+  // Each call is overtaken by a write, unless the key is locked.
+  const change = async (old) => {
+    writing = bucket.setPath("busy", "visits", ++visits);
+    await Promise.race([writing, Bun.sleep(50)]);
+    return { ...old, plan: "free" };
+  };
+  expect(await bucket.migrate(change, options)).toMatchObject({ changed: 1 });
+  await writing;
+  expect(visits).toBeLessThan(100);
+  expect(await bucket.get("busy")).toEqual({ visits, plan: "free" });
+  expect(await bucket.ttl("busy")).toBeGreaterThan(0);
+});
+
+async function expectEachMatchChangedOnce(count, isIndexed) {
+  await using db = await open({ path: ":memory:", shards: 2 });
+  const bucket = db.bucket("0");
+  if (isIndexed) await bucket.indexes.create("byN", { fields: { n: "number" } });
+  // The order of the index is the reverse of that of the keys, and each change moves a value ahead in it.
+  const first = (i) => (i % 10 === 0 ? -1 : count - i);
+  await bucket.putMany([...rows(count, (i) => ({ n: first(i) })), ["other", { n: 1 }]]);
+  const options = { where: { n: { gte: 0 } }, prefix: "k" };
+  const change = ({ n }) => ({ n: n + count });
+  let after = null;
+  const onProgress = ({ cursor }) => {
+    after = cursor;
+    throw new Error("interrupted");
+  };
+  await expect(bucket.migrate(change, { ...options, onProgress })).rejects.toThrow("interrupted");
+  expect((await bucket.scanPage({ after, limit: 1 })).entries[0].key).toBe(keyOf(285));
+  const left = 0.9 * count - 256;
+  expect(await bucket.migrate(change, { ...options, after })).toEqual({ scanned: left, changed: left, cursor: null });
+  const expected = [...rows(count, (i) => ({ n: first(i) < 0 ? -1 : first(i) + count })), ["other", { n: 1 }]];
+  expect(await Array.fromAsync(bucket.scan(), ({ key, value }) => [key, value])).toEqual(expected);
+}
+
+test.each([true, false])("a migration changes each match once, and continues at a key; index: %p", (isIndexed) =>
+  expectEachMatchChangedOnce(600, isIndexed),
+);
+
+longTest("a migration changes each match once if the matches fill several pages of a query", () =>
+  expectEachMatchChangedOnce(12_000, true),
+);
+
+test("a migration leaves a value alone that has stopped matching", async () => {
+  await using db = await open(":memory:");
+  const bucket = db.bucket("0");
+  await bucket.indexes.create("byPlan", { fields: { plan: "string" } });
+  const late = keyOf(299);
+  await bucket.putMany([...rows(300, () => ({ plan: "trial" })), [`${late}x`, { plan: "trial" }]]);
+  const change = async ({ plan }, key) => {
+    expect(plan).toBe("trial");
+    if (key === keyOf(0)) await bucket.putMany([key, late].map((one) => [one, { plan: "paid" }]));
+    return { plan: "free" };
+  };
+  expect(await bucket.migrate(change, { where: { plan: "trial" } })).toMatchObject({ changed: 299 });
+  expect(await bucket.getMany([keyOf(0), late])).toEqual([{ plan: "paid" }, { plan: "paid" }]);
+  await expect(bucket.migrate(change, { where: { plan: undefined } })).rejects.toThrow("where.plan is undefined");
+  expect(await bucket.migrate(change, { where: { plan: "trial" } })).toEqual({ scanned: 0, changed: 0, cursor: null });
+});
