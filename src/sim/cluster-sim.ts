@@ -81,6 +81,7 @@ import { GrowthClients } from "./growth-clients.ts";
 import { QuorumEnd } from "./quorum-end.ts";
 import { SimNode } from "./sim-node.ts";
 import { smallPoolOf } from "./sim-settings.ts";
+import { withWaitingRequests } from "./sim-shard.ts";
 import { Tasks } from "./tasks.ts";
 import { finalShardCountOf, type SimClusterShape, type Weather } from "./weathers.ts";
 import { Scheduler } from "./world/scheduler.ts";
@@ -103,7 +104,7 @@ export async function runClusterSim(
   listener: TraceListener = null,
 ): Promise<ClusterRun> {
   const sim = new ClusterSim(seed, weather, shortening, listener);
-  const run = sim.run();
+  const run = withWaitingRequests(seed, () => sim.run());
   return { ...run, violations: [...run.violations, ...(await sim.witness.judge())] };
 }
 

@@ -7,9 +7,11 @@ import { DirectLink } from "../cluster/link/direct-link.ts";
 import type { Identity } from "../cluster/members/identity.ts";
 import type { ShardPort } from "../cluster/link/shard-port.ts";
 import { LOCAL_SHARD, shardDirectory, shardId } from "../core/ids.ts";
+import { Random } from "../core/random.ts";
 import type { Environment } from "../env/environment.ts";
 import { logSpareBytes } from "../engine/wal/disk-room.ts";
 import { Shard } from "../shard/shard.ts";
+import { setWaitingCheck } from "../shard/store/step-timer.ts";
 import { BlockCache } from "../engine/sstable/block-cache.ts";
 import { type NodeLog, watchedLink } from "./checks/node-log.ts";
 import type { ShardModule } from "../shard/shard-module.ts";
@@ -19,6 +21,9 @@ export const SEGMENT_BYTES = 64 * KIB;
 export const VALUE_BYTES_MAX = 16 * KIB;
 /** A sync without entries ends without a reply, so its shard is asked for a turn at this interval. */
 const SYNC_LOOK_MS = 1;
+/** A simulated bucket is small, so its steps must yield early. */
+const OWN_VISITS = 4;
+const WAITING_CHANCES = [0.05, 0.5, 1];
 
 interface SimShardOptions {
   readonly directory: string;
@@ -28,6 +33,18 @@ interface SimShardOptions {
   readonly modules: readonly ShardModule[];
   /** If present, the shard takes its turns as on a worker. This is called for each answer to a read during a sync. */
   readonly onSyncingRead: (() => void) | null;
+}
+
+/** No request arrives during a simulated step, so the seed decides when a step finds that one waits. */
+export function withWaitingRequests<Value>(seed: number, run: () => Value): Value {
+  const random = new Random(seed);
+  const chance = WAITING_CHANCES[seed % WAITING_CHANCES.length]!;
+  setWaitingCheck(() => random.chance(chance), OWN_VISITS);
+  try {
+    return run();
+  } finally {
+    setWaitingCheck(() => false);
+  }
 }
 
 /** All limits are small, so that a short run has rotations, flushes and compactions. */
