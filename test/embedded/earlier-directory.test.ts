@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { cli, contents, serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { LONG_OPEN_TIMEOUTS } from "../long-timeouts.ts";
+import { counted } from "../modules/search/query/counted-steps.ts";
 import { longTest } from "../scale.ts";
 
 const WRITTEN = ["{log}", "{table}"].flatMap((tag) =>
@@ -157,4 +158,26 @@ test("a log from before sections keeps its commits, and takes new ones in one st
   await signUp("eve");
   expect(await server.ask("INFO", "all")).toContain("transactions_one_step:1");
   expect([await database.bucket("members").count(), (await database.queue("mail").counts()).waiting]).toEqual([3, 3]);
+});
+
+// Its process was killed. Four orders are in a table, and four in the log. The cursor comes from the same release.
+test("an index from before marks of stale entries keeps its cursors, and its counts read the values", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-01447cd8.tar.gz")).bytes()).extract(path);
+  await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
+  const orders = server.database.bucket("orders");
+  const ofAnn = { where: { user: "ann" }, orderBy: "at", reverse: true };
+  const cursor = "YmMyODUxY2YwYW5uACADgAE2AG82";
+  expect((await orders.find({ ...ofAnn, limit: 1 })).cursor).toBe(cursor);
+  expect((await orders.find({ ...ofAnn, after: cursor })).entries.map(({ key }) => key)).toEqual(["o4", "o2", "o0"]);
+  expect(await orders.indexes.verify("byUser")).toMatchObject({ ok: true, entries: 8 });
+  const definition = { fields: { user: "string", at: "number" } };
+  const count = () => counted(() => orders.find({ where: ofAnn.where }).count());
+  await orders.indexes.create("byUser", definition);
+  expect(await count()).toMatchObject({ value: 4, lookUpCount: 4 });
+  expect(await counted(() => orders.find({}).countBy("user"))).toMatchObject({ lookUpCount: 0 });
+  await orders.indexes.drop("byUser");
+  await orders.indexes.create("byUser", definition);
+  expect(await count()).toMatchObject({ value: 4, lookUpCount: 0 });
 });
