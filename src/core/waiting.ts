@@ -29,19 +29,32 @@ export function promised<Value>(work: Waiting<Value>): Promise<Value> {
   );
 }
 
-/** An answer that comes during the call continues in a loop, so any number of them need no deeper stack. */
-function drive<Value>(work: Waiting<Value>, done: ((value: Value) => void) | undefined, answer: unknown): void {
+interface Driven<Value> {
+  readonly work: Waiting<Value>;
+  readonly done: ((value: Value) => void) | undefined;
+}
+
+/**
+ * An answer that comes during the call continues in a loop, so any number of them need no deeper stack.
+ *
+ * A used callback lets go of the work. Dead tables of a Map keep their callbacks until the next full collection, and
+ * each of those would keep all objects of its request.
+ */
+function drive<Value>(work: Waiting<Value>, done: Driven<Value>["done"], first: unknown): void {
+  let answer = first;
   for (let isAnswered = true; isAnswered; ) {
     const step = work.next(answer);
     if (step.done === true) return done?.(step.value);
-    let hasReturned = false;
+    let waiting: Driven<Value> | null = null;
     isAnswered = false;
     step.value((given) => {
-      if (hasReturned) return drive(work, done, given);
       answer = given;
       isAnswered = true;
+      const driven = waiting;
+      waiting = null;
+      if (driven !== null) drive(driven.work, driven.done, given);
     });
-    hasReturned = true;
+    if (!isAnswered) waiting = { work, done };
   }
 }
 

@@ -156,10 +156,14 @@ export class ShardWorker {
   }
 }
 
+/** Queries gain nothing from sharing a turn. The worker begins after so many, while main takes the next ones. */
+const HELD_QUERIES_MAX = 8;
+
 /** One shard of a worker. */
 export class RingLink implements ShardLink {
   readonly #shard: ShardId;
   readonly #port: MainRingPort;
+  #heldQueries = 0;
 
   constructor(shard: ShardId, port: MainRingPort) {
     this.#shard = shard;
@@ -174,9 +178,12 @@ export class RingLink implements ShardLink {
     this.#port.open();
     encodeRequest(this.#shard, request, this.#port.writer, this.#port.attach);
     this.#port.close();
+    if (request.type === "read" && request.read.type === "index" && ++this.#heldQueries === HELD_QUERIES_MAX)
+      this.flush();
   }
 
   flush(): void {
+    this.#heldQueries = 0;
     this.#port.flush();
   }
 

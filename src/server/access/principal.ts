@@ -13,6 +13,8 @@ import { commonPrefixes, leastPrefixes } from "../../indexing/definition.ts";
 import { ALL_RIGHTS, type Grant, Right } from "../../record/system/access-format.ts";
 import { type ByteRange, rangeOf } from "../../record/command-format.ts";
 
+const ALL_KEYS: readonly string[] = [""];
+
 export class Principal {
   /** The user's name; empty before a login. */
   readonly name: string;
@@ -55,6 +57,7 @@ export class Principal {
 
   /** The prefixes of the keys that the user may read in a bucket, as byte strings. */
   readablePrefixes(bucket: string): readonly string[] {
+    if (this.mayEverywhere(Right.read)) return ALL_KEYS;
     const grants = this.#of(bucket).filter(({ rights }) => (rights & Right.read) !== 0);
     const own = leastPrefixes(grants.map(({ prefix }) => byteString(prefix)));
     return this.#limit === null ? own : commonPrefixes(own, this.#limit.readablePrefixes(bucket));
