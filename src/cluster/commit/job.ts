@@ -10,7 +10,8 @@ import { CONFLICT } from "../../keys/evaluation.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { Wanted } from "../../record/system/commit-format.ts";
-import type { LockedKey } from "../../record/system/commit-lists-format.ts";
+import { lockedRangesOf, type SpanCondition } from "../../indexing/span-format.ts";
+import { type LockedKey, UNCOUNTED } from "../../record/system/commit-lists-format.ts";
 import type { Result } from "../../record/result.ts";
 import {
   type Condition,
@@ -40,6 +41,8 @@ export interface CommitJob {
   /** An estimate of the number of keys. */
   readonly keyCount: number;
   readonly ranges: readonly (RangeCondition & { readonly bucket: string })[];
+  /** `ranges` lock their keys. */
+  readonly spans?: readonly SpanCondition[];
   /** True if the job only reads, so that holds in the leaders' memory are enough. */
   readonly isUnlogged: boolean;
   readonly options: WriteOptions | undefined;
@@ -105,14 +108,19 @@ function owned<Item extends Condition | TransactionOperation>(item: Item): Item 
 }
 
 export function transactionJob(bucket: string, transaction: Transaction, options: WriteOptions | undefined): CommitJob {
-  const { conditions, operations, ranges = [], versionEnds, hasteMs } = transaction;
+  const { conditions, operations, ranges: counted = [], spans = [], versionEnds, hasteMs } = transaction;
+  const locked = spans.flatMap(({ bucket, span }) =>
+    lockedRangesOf(span).map((range) => ({ ...range, bucket, count: UNCOUNTED })),
+  );
+  const ranges = [...counted, ...locked];
   const keyCount = conditions.length + operations.length;
   const readsOnly = isUnlogged(transaction, options);
   // A decision records the outcome of one session only.
   const isPlain = ranges.length === 0 && options?.once === undefined && (versionEnds ?? hasteMs) === undefined;
   return {
     uses: () => usesOf(bucket, transaction),
-    buckets: bucketsOf(bucket, transaction),
+    buckets: bucketsOf(bucket, { ...transaction, ranges }),
+    spans,
     keyCount,
     ranges: ranges.map((range) => ({ ...range, bucket: range.bucket ?? bucket })),
     isUnlogged: readsOnly,

@@ -5,7 +5,7 @@ import { MAX_STAMP } from "../../core/stamp.ts";
 import { describe } from "../../keys/collections/reading.ts";
 import { RESULT_VALUES_MAX, TOO_LARGE } from "../../keys/key-context.ts";
 import { type Lock, Wanted } from "../../record/system/commit-format.ts";
-import type { LockedKey, LockedRange } from "../../record/system/commit-lists-format.ts";
+import { type LockedKey, type LockedRange, UNCOUNTED } from "../../record/system/commit-lists-format.ts";
 import { errorResult, integerResult, NIL, type Result } from "../../record/result.ts";
 import { isCollection, isVisible } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
@@ -56,6 +56,10 @@ function countRanges({ store, nowMs }: CommandContext, ranges: readonly LockedRa
   const counts: Result[] = [];
   let keysLeft = RANGE_KEYS_MAX;
   for (const { bucket, low, high, count: expected } of ranges) {
+    if (expected === UNCOUNTED) {
+      counts.push(integerResult(0));
+      continue;
+    }
     using walk = new VersionWalk(store, { bucket, prefix: EMPTY_BYTES, low, high }, false, { stamp: MAX_STAMP, nowMs });
     let count = 0;
     while (count <= expected && walk.nextKey()) {

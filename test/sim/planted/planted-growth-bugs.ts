@@ -48,8 +48,8 @@ export const PLANTED_GROWTH_BUGS = {
   "a round passes an unfinished commit": bug(
     500,
     "cluster/locks/lock-gate",
-    'work.kind === "read" ? this.writersOf(bucketOf(work)) : []',
-    'work.kind === "read" && work.read.type !== "move" ? this.writersOf(bucketOf(work)) : []',
+    "isLocked ? [] : this.writersOf(bucketOf(work))",
+    'isLocked || read.type === "move" ? [] : this.writersOf(bucketOf(work))',
   ),
   "an old session executes in a target": bug(50, "shard/apply/apply-session", "movedAt === undefined", "true"),
   "a target collects the pages of a bucket that is arriving": bug(

@@ -1,0 +1,127 @@
+/**
+ * A query of an interactive transaction. It reads the transaction's moment, under its own writes, and reports what it
+ * has covered (cluster/interactive/query-spans.ts). Main thread only.
+ */
+import type { BucketRef } from "../../../cluster/api/request.ts";
+import type { Covered, InteractiveTransaction, QueryView } from "../../../cluster/interactive/interactive.ts";
+import { byteString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import { UNCHARGED } from "../../../core/memory-pool.ts";
+import { awaited, type Waiting } from "../../../core/waiting.ts";
+import { covers } from "../../../indexing/definition.ts";
+import { partsOf, WIDE } from "../../../indexing/entry-format.ts";
+import { isUnready } from "../../../indexing/index-reads.ts";
+import type { Plan, QueryAnswer, QueryStep } from "../../../indexing/query-types.ts";
+import { type Range, rangeOfPrefix, restOf } from "../../../indexing/rows.ts";
+import { orThrow, type Result } from "../../../record/result.ts";
+import { NodeIndexes } from "../node.ts";
+import { narrowed } from "../query/entry-walk.ts";
+import type { IndexPlan } from "../query/planner.ts";
+import { keptAnswer, queryStep } from "../query/query-step.ts";
+import { WrittenRows } from "../query/written-rows.ts";
+import type { Requester, Within } from "./shard-reads.ts";
+
+/** The written keys that a query tells the shards with each step. */
+const HIDDEN_BYTES_MAX = 1024 * 1024;
+
+/** Runs `ask` as the next call of the transaction. An error ends the attempt. */
+export function* inTransaction<Reply>(
+  transaction: InteractiveTransaction | undefined,
+  requester: Requester,
+  ask: (requester: Requester) => Waiting<Reply>,
+): Waiting<Reply> {
+  if (transaction === undefined) throw new EnvelopeError("ABORTED", "the transaction is not open; nothing was done");
+  let reply: Reply | undefined;
+  function* query(view: QueryView): Waiting<readonly Covered[]> {
+    const within = new TransactionQuery(requester.actor.coordinator.partOf(NodeIndexes), view);
+    reply = yield* ask({ ...requester, within });
+    return within.covered;
+  }
+  orThrow(yield* awaited<Result>((done) => transaction.query(requester.bucket, query, done)));
+  return reply!;
+}
+
+class TransactionQuery implements Within {
+  readonly covered: Covered[] = [];
+  readonly #indexes: NodeIndexes;
+  readonly #view: QueryView;
+  /** The written and the removed keys that the query may find. All its plans have the same prefixes. */
+  #keys: readonly Uint8Array[] | null = null;
+  #past: QueryStep["past"];
+  /** By the head of their part. */
+  readonly #rows = new Map<string, WrittenRows>();
+
+  constructor(indexes: NodeIndexes, view: QueryView) {
+    this.#indexes = indexes;
+    this.#view = view;
+  }
+
+  pastOf(plan: Plan): QueryStep["past"] {
+    // A field of a hash expires without a new version, so no condition would notice that.
+    if (plan.hashFields !== undefined) throw invalidArgument("a transaction has no queries on hashes");
+    this.#past ??= { moment: this.#view.moment, hidden: this.#writtenKeys(plan).map((key) => byteString(key)) };
+    return this.#past;
+  }
+
+  ownStep({ index }: IndexPlan, step: Omit<QueryStep, "visitsMax">): QueryAnswer {
+    const { bucket, own } = this.#view;
+    const { plan } = step;
+    const rows = this.#rows.getOrInsertComputed(plan.head, () => {
+      const written = this.#writtenKeys(plan)
+        .flatMap((key) => own.entryOf(bucket.name, key, false) ?? [])
+        .map(({ key, value, expiryMs }) => ({ key, value, expiryMs: this.#indexes.clusterExpiry(expiryMs) }));
+      return new WrittenRows(written, (index && partsOf(index).find(({ head }) => head === plan.head)) ?? null);
+    });
+    return keptAnswer(queryStep(rows, { ...step, visitsMax: this.#indexes.visitsMax }, true));
+  }
+
+  cover(plan: Plan, after: string | null, before: string | null): void {
+    const { bucket, bucketId, account } = this.#view;
+    const { head, prefixes, strays } = plan;
+    const asides = head === "" ? [] : [rangeOfPrefix(head + WIDE), ...(strays ? [strays.range] : [])];
+    const read = spanReader(this.#indexes, bucket, account);
+    this.covered.push({ bucket, bucketId, head, prefixes, ranges: rangesOf(plan, after, before), asides, read });
+  }
+
+  /** Throws TOO_LARGE. */
+  #writtenKeys({ prefixes }: Plan): readonly Uint8Array[] {
+    if (this.#keys !== null) return this.#keys;
+    const { bucket, own } = this.#view;
+    const all = own.writtenKeys(bucket.name, { low: EMPTY_BYTES, high: null });
+    const keys = [...all.filter((key) => covers(prefixes, byteString(key)))];
+    if (keys.reduce((sum, key) => sum + key.length, 0) > HIDDEN_BYTES_MAX) {
+      const limit = `a query follows writes of its transaction to at most ${HIDDEN_BYTES_MAX} bytes of keys in its bucket`;
+      throw new EnvelopeError("TOO_LARGE", limit);
+    }
+    this.#keys = keys;
+    return keys;
+  }
+}
+
+/** A page depends only on the entries after its cursor, up to and including the first hit that it has no room for. */
+function rangesOf(plan: Plan, after: string | null, before: string | null): readonly Range[] {
+  const { head, ranges, sorted, merge, isReverse } = plan;
+  const lowest = isReverse ? before : after;
+  const highest = isReverse ? after : before && `${before}\x00`;
+  if (merge) return ranges.map((_, at) => narrowed(plan, at, lowest, highest)).filter(({ low, high }) => low < high);
+  if (sorted !== null) return ranges;
+  return ranges.flatMap((whole) => {
+    const range = highest === null ? whole : restOf(whole, head + highest, true);
+    if (range === null || lowest === null || head + lowest <= range.low) return range ?? [];
+    return range.high !== "" && range.high <= head + lowest ? [] : { low: head + lowest, high: range.high };
+  });
+}
+
+function spanReader(indexes: NodeIndexes, bucket: BucketRef, account: QueryView["account"]): Covered["read"] {
+  return function* (shard, given, lockedAtMs) {
+    // An embedded database runs its turns without the event loop, which a long walk must not keep waiting.
+    if (given.from !== null) yield (resume) => indexes.soon(resume);
+    const step = { ...given, visitsMax: indexes.visitsMax };
+    // A commit that holds locks must not wait for memory, and its answer has at most one key.
+    const charged = given.wanted === "members" ? account : UNCHARGED;
+    const answer = yield* indexes.read(bucket, shard, { kind: "span", step, lockedAtMs }, charged);
+    // The transaction counts the keys as its own memory.
+    account.keep(-account.keptBytes);
+    return isUnready(answer) ? null : answer;
+  };
+}
