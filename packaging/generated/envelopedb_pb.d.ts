@@ -2014,6 +2014,13 @@ export declare type FindResponse = Message<"envelopedb.v1.FindResponse"> & {
    * @generated from field: string index = 3;
    */
   index: string;
+
+  /**
+   * Repeats the offset of the request. A node of release 0.8.0 ignores that field, and leaves this one out.
+   *
+   * @generated from field: optional uint32 offset = 4;
+   */
+  offset?: number | undefined;
 };
 
 /**

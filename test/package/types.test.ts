@@ -62,6 +62,9 @@ export async function f(db: Database) {
   const byPop: Map<number, number> = await c.find({ where: { tags: { search: "x" } } }).countBy("pop");
   // @ts-expect-error
   c.find({}).countBy("nope");
+  const deleted: number = await c.find({ where: { name: { contains: "a", caseSensitive: false }, tags: { endsWith: "x" } }, offset: 1 }).delete();
+  // @ts-expect-error a number has no substrings
+  c.find({ where: { pop: { contains: "1" } } });
   (await c.nearest("v", new Float32Array(3)))[0]!.value.name;
   // @ts-expect-error the type has no such field or value
   c.find({ where: { nam: "x" } });

@@ -73,6 +73,11 @@ test("a user finds and counts only the keys of the granted prefix, and changes n
   expect((await ask(`POST ${BUCKET}/find`, { where: { odd: true } })).json.entries).toMatchObject([{ key: "k3" }]);
   expect((await ask(`POST ${BUCKET}/count`, { where: { odd: true } })).json.count).toBe(1);
   expect((await ask(`POST ${BUCKET}/count-by`, { field: "odd" })).json.groups).toEqual([{ value: true, count: 1 }]);
+  const numbered = { where: { name: { endsWith: "OË", caseSensitive: false } }, scan: true };
+  expect((await ask(`POST ${BUCKET}/find`, { ...numbered, offset: 0 })).json.entries).toMatchObject([{ key: "k3x" }]);
+  expect((await ask(`POST ${BUCKET}/find`, { offset: 1 })).json.entries).toMatchObject([{ key: "k3x" }]);
+  expect((await ask(`POST ${BUCKET}/count`, { ...numbered, offset: 1 })).json.count).toBe(1);
+  expect((await ask(`POST ${BUCKET}/find`, { offset: -1 })).status).toBe(400);
   const search = { where: { name: { search: "zoe" } } };
   expect((await ask(`POST ${BUCKET}/find`, search)).json.entries).toMatchObject([{ key: "k3x" }]);
   const { indexes } = (await ask(`GET ${BUCKET}/indexes`)).json;
@@ -112,7 +117,12 @@ test("gRPC has the same calls", async () => {
     entries: [{ key: Buffer.from("k1") }],
     index: "by",
   });
-  expect(await client.call("Count", query)).toEqual({ count: "5", index: "by" });
+  expect(await client.call("Find", { ...query, offset: 4 })).toMatchObject({
+    entries: [{ key: Buffer.from("k1") }],
+    offset: 4,
+  });
+  expect(await client.call("Find", { ...query, offset: 4, after: cursor })).toStartWith("INVALID_ARGUMENT");
+  expect(await client.call("Count", { ...query, offset: 4 })).toEqual({ count: "5", index: "by" });
   expect(await client.call("CountBy", { bucket, where: '{"odd":true,"n":{"lt":2}}', field: "n" })).toEqual({
     groups: [{ value: "1", count: "1" }],
     index: "by",

@@ -7,7 +7,15 @@ import { serve } from "../../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../../cli/run-main.ts";
 import { longTest, scaled } from "../../../scale.ts";
 import { newSeed } from "../../../seed.ts";
-import { awkwardDocument, awkwardQuery, INDEXES, modelGroups, modelHits, parsed } from "./awkward-documents.ts";
+import {
+  awkwardDocument,
+  awkwardQuery,
+  INDEXES,
+  modelGroups,
+  modelHits,
+  parsed,
+  textCondition,
+} from "./awkward-documents.ts";
 import { limitVisits } from "./counted-steps.ts";
 
 const COLLECTIONS = [
@@ -55,6 +63,7 @@ async function paged(bucket, query, limit: number) {
 
 async function compareQuery(database, random: Random, stored, documents, label: string): Promise<void> {
   const query = awkwardQuery(random);
+  if (random.chance(0.4)) query.where.$and = [textCondition(random)];
   const message = `${label}: ${Bun.inspect(query, { depth: 5, compact: true })}`;
   const wanted = modelHits(documents, query);
   // Without `orderBy`, the index chooses the order.
@@ -70,6 +79,10 @@ async function compareQuery(database, random: Random, stored, documents, label: 
   );
   const keys = inOrder(await paged(raw, { ...query, keysOnly: true }, 50)).map(({ key }) => key);
   expect(keys, message).toEqual(wanted);
+  const offset = random.below(wanted.length + 2);
+  const all = await Array.fromAsync(raw.find(query));
+  expect((await raw.find({ ...query, offset, limit: 5 })).entries, message).toEqual(all.slice(offset, offset + 5));
+  expect(await Array.fromAsync(raw.find({ ...query, offset })), message).toEqual(all.slice(offset));
   expect(await raw.find(query).count(), message).toBe(wanted.length);
   const field = random.pick(["s", "s", "b", "o.s"]);
   const groups = [...(await raw.find(query).countBy(field))].filter(([value]) => /str|bool/.test(typeof value));

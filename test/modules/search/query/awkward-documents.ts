@@ -6,6 +6,7 @@ import type { Random } from "../../../../src/core/random.ts";
 const STRINGS = [
   '""', '"a"', '"\\u0061"', '"ab"', '"a\\u0000"', '"a\\u0001b"', '"a\\"b"', '"a\\\\"', '"a\\/"', '"a/"', '"\\n"', '"é"',
   '"\\u00e9"', '"😀"', '"\\ud83d\\ude00"', '"\uffff"', '"\x7f"', '"},{\\"s\\":\\"a\\"}"', `"${"x".repeat(250)}"`,
+  '"A"', '"aB"', '"\\u00c9"', '"\\u0000\\u0002"', '"0"',
 ];
 // biome-ignore format: a list
 const NUMBERS = [
@@ -27,6 +28,7 @@ export const INDEXES = {
   bySN: { fields: { s: "string", n: "number" } },
   byBS: { fields: { b: "boolean", s: "string" } },
   byInner: { fields: { "o.s": "string" }, prefix: "k1" },
+  byFolded: { fields: { s: { type: "string", caseSensitive: false } } },
 };
 
 export function awkwardDocument(random: Random): Uint8Array {
@@ -96,6 +98,15 @@ export function awkwardQuery(random: Random) {
   return { where, orderBy, reverse: random.chance(0.5), prefix: random.pick(["", "", "k1"]), scan: true };
 }
 
+/** A substring, or a comparison without case. Neither restricts the values by which a list is sorted. */
+export function textCondition(random: Random) {
+  const text = () => random.pick([JSON.parse(random.pick(STRINGS)), random.pick([...'aAbB0É\0\x01\x02"\\'])]);
+  const substring = { [random.pick(["contains", "endsWith"])]: text() };
+  const compared = random.pick([{ eq: text() }, { ne: text() }, { in: [text(), text()] }, { startsWith: text() }]);
+  const condition = random.pick([substring, ...[substring, compared].map((one) => ({ ...one, caseSensitive: false }))]);
+  return { [random.pick(["s", "s", "o.s"])]: condition };
+}
+
 /** A number is its digits times a power of ten. */
 class Exact {
   constructor(text: string) {
@@ -136,6 +147,13 @@ function compare(one, other): number {
 
 function meets(value, condition): boolean {
   if (typeof condition !== "object") return compare(value, condition) === 0;
+  if (condition.caseSensitive === false) {
+    const fold = (one) => (Array.isArray(one) ? one.map(fold) : typeof one === "string" ? one.toLowerCase() : one);
+    const [[name, operand]] = Object.entries(condition);
+    return meets(fold(value), name === "eq" || name === "ne" ? fold(operand) : { [name]: fold(operand) });
+  }
+  for (const [name, method] of Object.entries({ contains: "includes", startsWith: "startsWith", endsWith: "endsWith" }))
+    if (name in condition) return typeof value === "string" && value[method](condition[name]);
   if (condition.in) return condition.in.some((one) => meets(value, one));
   const signs = { gt: [1], gte: [0, 1], lt: [-1], lte: [-1, 0] };
   const isWithin = ([name, bound]) =>
@@ -146,11 +164,13 @@ function meets(value, condition): boolean {
 function holds(where, document): boolean {
   return Object.entries(where).every(([name, condition]) => {
     if (name === "$or") return condition.some((one) => holds(one, document));
+    if (name === "$and") return condition.every((one) => holds(one, document));
     if (name === "$not") return !holds(condition, document);
     const values = valuesAt(document, name.split("."));
     if (condition === null) return values.length === 0;
     const isNegative = condition.ne !== undefined;
-    return values.some((value) => meets(value, isNegative ? condition.ne : condition)) !== isNegative;
+    const operand = isNegative && condition.caseSensitive === undefined ? condition.ne : condition;
+    return values.some((value) => meets(value, operand)) !== isNegative;
   });
 }
 

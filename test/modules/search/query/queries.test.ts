@@ -212,13 +212,17 @@ function rank({ where, orderBy, reverse }, value): number {
 
 test("no unnamed index changes a result: all plans agree with a filter over all documents, also beside stale entries", () => {
   const writes = fc.array(fc.tuple(fc.nat(24), document), { maxLength: 40, size: "max" });
-  const sizes = fc.record({ limit: fc.constantFrom(1, 3, 100), visitsMax: fc.constantFrom(1, 9, 1000, "slow") });
+  const sizes = fc.record({
+    offset: fc.nat(8),
+    limit: fc.constantFrom(1, 3, 100),
+    visitsMax: fc.constantFrom(1, 9, 1000, "slow"),
+  });
   let planCount = 0;
   const property = fc.property(
     writes,
     fc.array(query, { minLength: 4 }),
     sizes,
-    (written, queries, { limit, visitsMax }) => {
+    (written, queries, { offset, limit, visitsMax }) => {
       const shards = [new MemoryRows(), new MemoryRows()];
       for (const [at, [n, value]] of written.entries()) shards[n % 2].put(`k${n}`, value, at);
       const model = new Map(written.map(([n, value]) => [`k${n}`, value]));
@@ -242,6 +246,9 @@ test("no unnamed index changes a result: all plans agree with a filter over all 
             [after, hasMore] = [page.hits.at(-1)?.position, page.hasMore];
             if (hasMore) expect(page.hits).toHaveLength(limit);
           }
+          const numbered = run(shards, plan, { after: null, offset, limit, keysOnly: false }, visitsMax);
+          expect(numbered.hits.map(({ key }) => byteString(key))).toEqual(keys.slice(offset, offset + limit));
+          expect(numbered.hasMore).toBe(offset + limit < keys.length);
           planCount += Number(plan.number > 0);
           expect(keys.toSorted()).toEqual(expected.map(([key]) => key).sort());
           expect(run(shards, plan, { after: null, limit: 0, keysOnly: true }, visitsMax).matchCount).toBe(keys.length);
@@ -327,6 +334,30 @@ test("ranges are merged by a field that has lists of values before and after it"
   expect(keys).toEqual(numbers(8).map((n) => `k${n}`));
 });
 
+test("an offset is skipped in bounded pages without values", () => {
+  const { plan } = planQuery([], {}, [""]).plans[0];
+  const steps = runQuery(plan, [0], { after: null, offset: 25_000, limit: 1, keysOnly: false });
+  const asked = [];
+  let next = steps.next([]);
+  while (!next.done) {
+    const { after, limit, keysOnly } = next.value[0].step;
+    asked.push([limit, keysOnly]);
+    const positions = numbers(limit, after === null ? 0 : Number(after) + 1).map((n) => String(n).padStart(5, "0"));
+    const hits = positions.map((position) => ({ position, key: utf8(position), value: EMPTY_BYTES }));
+    next = steps.next([{ hits, matchCount: limit, reached: null }]);
+  }
+  expect(asked.join(" ")).toBe("10001,true 10001,true 5001,true 2,false");
+  expect(next.value.hits.map(({ position }) => position)).toEqual(["25000"]);
+});
+
+test("numbered pages of a search race only plans of one order", () => {
+  const rivalOf = (options) => planQuery([INDEXES[1], INDEXES[9]], options, [""]).rival;
+  const where = { t: { search: "a" }, n: { gt: 0 } };
+  expect(rivalOf({ where })).toBeDefined();
+  expect(rivalOf({ where, offset: 0 })).toBeUndefined();
+  expect(rivalOf({ where, orderBy: "n", offset: 5 })).toBeDefined();
+});
+
 test("countBy refuses too many groups, and too long ones", () => {
   const groupsOf = (s) => {
     const rows = new MemoryRows();
@@ -395,12 +426,15 @@ test("any options are planned or refused with an error of ours", () => {
     "search",
     "words",
     "exists",
+    "contains",
+    "endsWith",
+    "caseSensitive",
     "a[",
     "__proto__",
   );
   const anything = fc.anything({ key, maxDepth: 4, withBigInt: true, withDate: true, withTypedArray: true });
   const options = fc.record(
-    { where: anything, orderBy: anything, after: anything, scan: fc.constant(true) },
+    { where: anything, orderBy: anything, after: anything, offset: anything, scan: fc.constant(true) },
     { requiredKeys: ["where", "scan"] },
   );
   const property = fc.property(options, (given) => {
