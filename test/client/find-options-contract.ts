@@ -117,6 +117,8 @@ export function queryOptions(newBucket: () => Promise<string>, db: () => Databas
         expect(await failure(call(find({ ...wrong, caseSensitive: false }, { scan: true })))).toBeInstanceOf(
           InvalidArgumentError,
         );
+    await bucket.indexes.create("byN", { fields: { n: "number" } });
+    expect((await bucket.find({ where: { n: { in: [1], caseSensitive: false } } })).index).toBe("byN");
     expect(await failure(find({ eq: "a", caseSensitive: "no" }))).toBeInstanceOf(InvalidArgumentError);
   });
 
@@ -172,5 +174,16 @@ export function queryOptions(newBucket: () => Promise<string>, db: () => Databas
     });
     expect(await bucket.find({ where: { state: "old" }, orderBy: "n" }).delete()).toBe(3);
     expect(await looped(other.find({}))).toEqual(["a", "aa", "d"]);
+  });
+
+  test("delete gets a key that changes before each of its writes", async () => {
+    const name = await newBucket();
+    const [bucket, other] = [db().bucket(name), db().bucket(name)];
+    await bucket.put("busy", { visits: 0 });
+    const write = bucket.calls.write.bind(bucket.calls);
+    let visits = 0;
+    bucket.calls.write = (...given) => other.put("busy", { visits: ++visits }).then(() => write(...given));
+    expect(await bucket.find({ where: { visits: { gte: 0 } }, scan: true }).delete()).toBe(1);
+    expect([visits > 0, await other.has("busy")]).toEqual([true, false]);
   });
 }
