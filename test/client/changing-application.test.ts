@@ -1,5 +1,6 @@
 /** What protects the data of an application while it changes: migrations, and the warning about erased fields. */
 import { afterEach, expect, spyOn, test } from "bun:test";
+import { deserialize, serialize } from "node:v8";
 import { z } from "zod";
 import { DuplicateError, InvalidArgumentError, open, SchemaViolationError } from "../../src/embedded.ts";
 import { longTest } from "../scale.ts";
@@ -37,6 +38,45 @@ test("an update that erases a field which its schema does not know warns once fo
     expect.stringMatching(/\$\.plan of the key "a" in the bucket "flat".*z\.looseObject/),
     expect.stringContaining("$.items[0].price"),
   ]);
+});
+
+test("an update works with a value that contains itself, and with a codec that decodes in place", async () => {
+  await using db = await open(":memory:");
+  const schema = z.looseObject({ n: z.number() });
+  const circle = { n: 1, parts: [] };
+  circle.parts.push(circle);
+  const reversed = { encode: (value) => serialize(value).reverse(), decode: (bytes) => deserialize(bytes.reverse()) };
+  for (const [codec, value] of [
+    [{ encode: serialize, decode: deserialize }, circle],
+    [reversed, { n: 1 }],
+  ]) {
+    const bucket = db.bucket("0", { codec, schema });
+    await bucket.put("a", value);
+    expect((await bucket.update("a", (old) => ({ ...old, n: old.n + 1 }))).n).toBe(2);
+  }
+});
+
+test("a migration keeps the field key of a program's own error", async () => {
+  await using db = await open(":memory:");
+  await db.bucket("0").put("a", {});
+  const fail = () => Promise.reject(Object.assign(new Error("no translation"), { key: "greeting" }));
+  await expect(db.bucket("0").migrate(fail)).rejects.toMatchObject({
+    key: "greeting",
+    message: 'no translation (key "a")',
+  });
+});
+
+test.each([{}, { where: { n: { gte: 0 } } }])("an aborted migration does not deny its changes: %j", async (options) => {
+  await using db = await open(":memory:");
+  await db.bucket("0").putMany(rows(300, (n) => ({ n })));
+  const aborter = new AbortController();
+  const aborted = { ...options, signal: aborter.signal, onProgress: () => aborter.abort() };
+  const error = await db
+    .bucket("0")
+    .migrate((old) => ({ ...old, plan: "free" }), aborted)
+    .catch((cause) => cause);
+  expect(error.code).toBe("CANCELLED");
+  expect(error.message).not.toContain("not executed");
 });
 
 test("every failure of a migration names its key, and none says that nothing was done", async () => {

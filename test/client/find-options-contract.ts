@@ -1,6 +1,12 @@
 /** What every database promises about offsets, substrings, comparisons without case, and deleting by a query. */
 import { expect, test } from "bun:test";
-import { type Database, InvalidArgumentError, NoIndexError } from "../../src/client.ts";
+import {
+  type Database,
+  InvalidArgumentError,
+  NoIndexError,
+  UnavailableError,
+  UnknownOutcomeError,
+} from "../../src/client.ts";
 
 const failure = (call: PromiseLike<unknown>) =>
   call.then(
@@ -174,6 +180,25 @@ export function queryOptions(newBucket: () => Promise<string>, db: () => Databas
     });
     expect(await bucket.find({ where: { state: "old" }, orderBy: "n" }).delete()).toBe(3);
     expect(await looped(other.find({}))).toEqual(["a", "aa", "d"]);
+  });
+
+  test("a delete that fails is safe to repeat only if it has certainly deleted nothing", async () => {
+    const bucket = db().bucket(await newBucket());
+    await bucket.putMany(["a", "b", "c"].map((key) => [key, {}]));
+    const write = bucket.calls.write.bind(bucket.calls);
+    const refused = new UnavailableError("there is no leader; nothing was done", "safe");
+    const lost = new UnknownOutcomeError("the leader was lost");
+    const deleteWith = (...faults) => {
+      bucket.calls.write = (...given) => (faults.length > 0 ? Promise.reject(faults.shift()) : write(...given));
+      return failure(bucket.find({ limit: 2 }).delete());
+    };
+    expect(await deleteWith(refused, refused)).toMatchObject({ retry: "safe", message: refused.message });
+    for (const faults of [[refused, lost], [refused]]) {
+      const error = await deleteWith(...faults);
+      expect(error).toBeInstanceOf(UnavailableError);
+      expect(error).toMatchObject({ retry: "unknown", message: "there is no leader; the earlier changes stay" });
+    }
+    expect(await looped(bucket.find({}))).toEqual(["a", "c"]);
   });
 
   test("delete gets a key that changes before each of its writes", async () => {
