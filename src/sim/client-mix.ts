@@ -9,6 +9,7 @@ import { Chronicle } from "./clients/chronicle.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
 import { IndexClients } from "./clients/index-clients.ts";
 import { startOwnWrites } from "./clients/own-writes.ts";
+import { startQueryTransactions } from "./clients/query-transactions.ts";
 import { EFFECT_BUCKET, JOB_BUCKET, JobClients } from "./clients/job-clients.ts";
 import { LedgerClients } from "./clients/ledger-clients.ts";
 import { load } from "./clients/loader.ts";
@@ -155,7 +156,7 @@ function movedBucketsOf(mix: ClientMix): [spread: readonly string[], single: rea
   const single = [
     ...named(pipelinerCount > 0, "tight"),
     ...named(branchTellerCount > 0, "branch", "branch"),
-    ...named(hasIndexes, "people"),
+    ...named(hasIndexes, "people", "seats"),
     ...named(hasCollections, "heap"),
   ];
   return [spread, single];
@@ -190,6 +191,7 @@ export function startClientMix(mix: ClientMix, scenario: Scenario, world: Client
   const quorum = mix.quorumClientCount === 0 ? null : new QuorumClients(tasks, nodes, mix.quorumClientCount);
   if (mix.hasIndexes) tasks.start("indexes", [new IndexClients(new Auditor(tasks, witness)).setUp()]);
   if (mix.hasIndexes) startOwnWrites(new Auditor(tasks, witness));
+  if (mix.hasIndexes) startQueryTransactions(new Auditor(tasks, witness));
   openBranch(tasks, mix);
   const collections = mix.hasCollections ? new CollectionClients(tasks, nodes) : null;
   if (mix.hasIndexes) collections?.indexHashes();

@@ -15,6 +15,8 @@ export const WORK = [
   "quorum imports",
   "quorum resets",
   "queries",
+  "commits after queries",
+  "spans in the log",
   "reads of own writes",
   "reads during syncs",
   "vector searches",

@@ -282,6 +282,7 @@ class ClusterSim {
       work: {
         ...this.#tasks.work,
         "reads during syncs": this.#nodes.reduce((sum, node) => sum + node.syncingReadCount, 0),
+        "spans in the log": this.#rules.writes.spanCount,
         "installed snapshots": this.#trace.countOf(INSTALLED_MESSAGE),
         "resumed snapshots": this.#trace.countOf(KEPT_FILES_MESSAGE),
         "watched events": this.#watchClients.eventCount,

@@ -47,6 +47,8 @@ export class Tally {
   /** Number of transactions that shared their commit with others. */
   mergedCount = 0;
   readonly work = noWork();
+  /** The runs that have done any work of a kind. */
+  readonly runsWith = noWork();
   /** Keys whose history was too long to check. */
   undecidedCount = 0;
   simulatedMs = 0;
@@ -64,6 +66,7 @@ export class Tally {
     this.stateCount += run.stateCount;
     this.mergedCount += run.mergedCount;
     for (const kind of WORK) this.work[kind] += run.work[kind];
+    for (const kind of WORK) this.runsWith[kind] += Number(run.work[kind] > 0);
     this.undecidedCount += run.undecidedCount;
     this.simulatedMs += run.simulatedMs;
     this.restMsMax = Math.max(this.restMsMax, run.restMs);

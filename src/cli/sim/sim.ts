@@ -5,6 +5,7 @@
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { WORK } from "../../sim/cluster-run.ts";
 import { type RunOrder, runOrder, type RunReport, Tally } from "../../sim/run.ts";
 import { describeNumbers, type Shortening } from "../../sim/faults/shortening.ts";
 import type { Weather } from "../../sim/weathers.ts";
@@ -96,7 +97,11 @@ class Campaign {
     const failureCount = tally.failures.length + this.#lostCount;
     const undecided = tally.undecidedCount === 0 ? "" : `, ${tally.undecidedCount} histories undecided`;
     const simulatedSeconds = tally.simulatedMs / 1000;
-    const work = Object.entries(tally.work).map(([kind, count]) => `${count} ${kind}`);
+    const work = WORK.map((kind) => {
+      const runCount = tally.runsWith[kind];
+      const share = runCount === 0 || runCount === tally.runCount ? "" : ` (in ${runCount} of the runs)`;
+      return `${tally.work[kind]} ${kind}${share}`;
+    });
     process.stdout.write(
       `${this.#doneCount} runs (${weather}) from seed ${seed} in ${seconds.toFixed(1)} s: ${tally.callCount} calls, ` +
         `${tally.faultCount} misfortunes, ${tally.restartCount} restarts, ${tally.stateCount} states compared, ` +
