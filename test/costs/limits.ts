@@ -8,6 +8,8 @@ export const LIMITS: readonly Limit[] = [
   { load: "incr", setUp: "a schema", waitsMax: 4 },
   { load: "multi and counter", setUp: "a schema", waitsMax: 4 },
   { load: "json field", setUp: "a schema", waitsMax: 4 },
+  // One more than the sign-up with a guard key on a leader.
+  { load: "sign-up with a query", setUp: "plain", waitsMax: 5.5 },
   { load: "pipeline", setUp: "four shards with a quota and a schema", waitsMax: 25 },
 ];
 
@@ -20,6 +22,13 @@ const EACH_VERSION = ["changes", ...HISTORY, ...NOTIFICATIONS];
 const WITHOUT_FEATURES = ["plain", "four shards"];
 
 export const EXCEPTIONS: readonly Exception[] = [
+  {
+    rule: "crowds",
+    loads: ["sign-up with a query"],
+    setUps: ["four shards"],
+    cost: { waits: 3_300 },
+    reason: "Over several shards, a commit after a query locks the bucket, so such commits take turns.",
+  },
   {
     rule: "set-ups",
     loads: ["shared large value"],

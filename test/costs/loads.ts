@@ -2,7 +2,7 @@
  * The rows of the table of costs. Each load says what one request of a client is, and checks the replies and the data
  * that it leaves, so that a cell cannot become cheap by failing.
  */
-import type { Database } from "../../src/client/database.ts";
+import type { Database, Transaction } from "../../src/client/database.ts";
 import { SET_UPS, type SetUp } from "../server/resp/set-ups.ts";
 
 export const BUCKET = "b";
@@ -306,6 +306,12 @@ export const LOADS: Record<string, Load> = {
       }),
     after: (turns) => [...hasOwnKeys(turns), ...hasJobs(turns.length)],
   },
+  "sign-up with a guard key": checkedSignUp(async (tx, db, phone) => {
+    const guards = tx.bucket<number>("guards");
+    await guards.put(`${phone}`, ((await guards.get(`${phone}`)) ?? 0) + 1);
+    return db.bucket(BUCKET).find({ where: { phone } }).count();
+  }),
+  "sign-up with a query": checkedSignUp((tx, _, phone) => tx.bucket(BUCKET).find({ where: { phone } }).count()),
   order: {
     isHeavy: true,
     buckets: ["orders"],
@@ -370,4 +376,27 @@ function transact(db: Database, counter: string, key: string, attempted: () => v
     await Promise.all([bucket.put(counter, value), bucket.put(key, 1)]);
     return value;
   });
+}
+
+/** A sign-up that first counts the members with its phone number. */
+function checkedSignUp(count: (tx: Transaction, db: Database, phone: number) => Promise<number>): TypedLoad {
+  return {
+    isHeavy: true,
+    skips: {
+      reason: "The other set-ups add to it what they add to a sign-up.",
+      has: (setUp) => setUp !== SET_UPS.plain && setUp !== SET_UPS["four shards"],
+    },
+    unique: "phone",
+    buckets: ["guards"],
+    before: QUEUES,
+    call: (db, { key, serial: phone }, attempted) =>
+      db.transaction(async (tx) => {
+        attempted();
+        if ((await count(tx, db, phone)) > 0) return undefined;
+        await tx.bucket(BUCKET).put(key, { phone });
+        await tx.queue("jobs").add(key);
+        return undefined;
+      }),
+    after: (turns) => [...hasOwnKeys(turns), ...hasJobs(turns.length)],
+  };
 }
