@@ -58,6 +58,19 @@ test("REST creates, lists, verifies and drops indexes, and answers queries", asy
   expect((await ask(`DELETE ${BUCKET}/indexes/by%2Fn`)).json.error.code).toBe("NO_INDEX");
 });
 
+test("REST and gRPC return the page that a bucket's only shard has planned", async () => {
+  const served = await serve({}, { shards: 1 });
+  const client = grpcClient(served.address);
+  await using _ = { [Symbol.asyncDispose]: () => Promise.all([client.close(), served.database.close()]) };
+  const documents = [{ n: 1 }, { n: 2, text: "x".repeat(100_000) }];
+  await served.database.bucket("0").putMany(documents.map((document) => [`k${document.n}`, document]));
+  const entries = documents.map((document) => ({ key: `k${document.n}`, value: JSON.stringify(document) }));
+  expect((await served.ask(`POST ${BUCKET}/find`, {})).json).toMatchObject({ entries });
+  expect(await client.call("Find", { bucket: "0" })).toMatchObject({
+    entries: entries.map(({ key, value }) => ({ key: Buffer.from(key), value: Buffer.from(value) })),
+  });
+});
+
 test("a user finds and counts only the keys of the granted prefix, and changes no index", async () => {
   await using served = await filled();
   await served.database.bucket("0").indexes.create("by", { fields });

@@ -4,6 +4,7 @@
  * promise, so a defect there stops the node as anywhere else. Main thread only.
  */
 import { noteAllocated } from "../../../core/bytes/allocation.ts";
+import { EntryInPlace } from "../../../core/bytes/page-buffer.ts";
 import type { EnvelopeError } from "../../../core/errors.ts";
 import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import { NO_REQUEST } from "../../../wire/binary-format.ts";
@@ -219,6 +220,9 @@ function copied<Part>(part: Part, values: LongValues, field = ""): Part {
   if (typeof part !== "object" || part === null) return part;
   if (part instanceof Uint8Array)
     return (field === "value" || field === "previous" ? values.hold(part) : new Uint8Array(part)) as Part;
+  // Its own fields are only offsets into the whole page.
+  if (part instanceof EntryInPlace)
+    return copied({ key: part.key, value: part.value, expiryMs: part.expiryMs }, values) as Part;
   if (Array.isArray(part)) return part.map((inner) => copied(inner, values)) as Part;
   return Object.fromEntries(Object.entries(part).map(([name, inner]) => [name, copied(inner, values, name)])) as Part;
 }
