@@ -9,7 +9,7 @@ import { setWaitingCheck } from "../../../../src/shard/store/step-timer.ts";
 import { serve } from "../../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../../cli/run-main.ts";
 import { longTest } from "../../../scale.ts";
-import { counted } from "./counted-steps.ts";
+import { counted, limitVisits } from "./counted-steps.ts";
 
 const MIB = 1024 * 1024;
 const INDEX = { fields: { user: "number", at: "number" } };
@@ -113,6 +113,19 @@ longTest("the later steps of a query yield to waiting requests, and give the sam
       if (calm.steps.length === 1) expect(busy.steps).toHaveLength(1);
       else expect(busy.steps.length).toBeWithin(4 * calm.steps.length, 6000 / 60);
     }
+  }
+});
+
+longTest("a count that believes entries passes 512 of them before it yields", async () => {
+  await using db = await shop(4096);
+  setWaitingCheck(() => true);
+  const query = () => db.remote.find({ where: { user: { gte: 0 } } });
+  for (const work of [() => query().count(), async () => 2 * (await query().countBy("user")).get(1)]) {
+    // A step that does not yield then passes 1,024 entries.
+    using _ = limitVisits(256);
+    const { value, steps } = await counted(work);
+    expect(value).toBe(4096);
+    expect(steps.length).toBeWithin(7, 10);
   }
 });
 
