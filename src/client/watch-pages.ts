@@ -12,7 +12,10 @@ import { ProtocolError } from "./errors.ts";
 import type { CallDeadline } from "./transport/call-deadline.ts";
 import { deadlineError, judge, type Outcome } from "./transport/retry-policy.ts";
 
-/** Pages in flight or waiting to be consumed. */
+/**
+ * Pages in flight or waiting to be consumed. Beyond them the node keeps only the position of a slow reader, and reads
+ * the stored changes later.
+ */
 const PAGES_AHEAD = 32;
 const KEEP_ALIVE_MS = 3_600_000;
 

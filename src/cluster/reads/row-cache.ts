@@ -40,7 +40,7 @@ const ROW_SHARE_MAX = 1 / 1024;
 const ROW_BYTES_ALWAYS = 256;
 /** A shard on this thread finds a longer value in less time than it takes to copy it here. */
 const LOCAL_ROW_BYTES_MAX = 2048;
-/** Searching an arena for this many keys takes about a millisecond. */
+/** Searching an arena for this many keys takes about a millisecond. A larger cache is emptied with the arena. */
 const CHECKED_ROWS_MAX = 8192;
 const TWO_32 = 0x1_0000_0000;
 
