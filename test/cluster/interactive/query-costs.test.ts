@@ -1,6 +1,8 @@
 /** What the commit after a query waits for and reads: its turns, its locks, and the walk over its spans. */
 import { expect, spyOn, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
+import { Attempt } from "../../../src/cluster/commit/attempt.ts";
+import { LockSet } from "../../../src/cluster/interactive/lock-set.ts";
 import { open } from "../../../src/embedded.ts";
 import * as entryFormat from "../../../src/indexing/entry-format.ts";
 import { VersionWalk } from "../../../src/shard/past/version-walk.ts";
@@ -195,4 +197,40 @@ test("a transaction that plain inserts starve says so at its deadline", async ()
   for (let timeoutMs = 100; attempts < 5; timeoutMs *= 2) failure = await starving(timeoutMs).catch((cause) => cause);
   expect(failure).toMatchObject({ name: "DeadlineExceededError", retry: "safe" });
   expect(failure.message).toContain("make them in transactions with the same query");
+});
+
+test("a commit in one step waits for a two-phase commit that has locked a newcomer", async () => {
+  await using db = await openProjects();
+  const { client: address } = await db.serve({ client: "127.0.0.1:0" });
+  const { decide } = Attempt.prototype;
+  const locked = Promise.withResolvers<() => void>();
+  using _ = spyOn(Attempt.prototype, "decide").mockImplementationOnce(function* (this: Attempt, ...args) {
+    yield (resume) => locked.resolve(resume);
+    return yield* decide.apply(this, args);
+  });
+  // The scan makes it take two phases.
+  const intrude = () =>
+    db.transaction(async (tx) => {
+      await tx.bucket("projects").put("new", { owner: "ann", number: await tx.bucket("0").count({ prefix: "x" }) });
+    });
+  let intruding: Promise<unknown> | undefined;
+  // The newcomer is locked after the commit has listed its span, which would wait for that lock too.
+  const { take } = LockSet.prototype;
+  using _taking = spyOn(LockSet.prototype, "take").mockImplementationOnce(function* (this: LockSet, ...args) {
+    intruding = Promise.resolve().then(intrude);
+    yield (resume) => void locked.promise.then(() => resume());
+    return yield* take.apply(this, args);
+  });
+  const counting = db.transaction(async (tx) => {
+    const count = await tx
+      .bucket("projects")
+      .find({ where: { owner: "ann" } })
+      .count();
+    await tx.bucket("0").put("count", count);
+    return count;
+  });
+  const resume = await locked.promise;
+  await Promise.race([untilOneWaits(address), counting]).finally(resume);
+  await intruding;
+  expect(await counting).toBe(1);
 });
