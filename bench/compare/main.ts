@@ -173,7 +173,7 @@ async function printRows(names: readonly string[], results: AsyncIterable<Result
     first,
     "EnvelopeDB",
     "best peer".padEnd(25),
-    "ratio (rounds)",
+    "ratio (rounds)".padEnd(16),
     "goal".padEnd(13),
     "generator".padEnd(26),
     "remarks",

@@ -3,13 +3,20 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { DiskTimes } from "../support/device.ts";
 import { chartOf } from "./chart.ts";
-import { barsIn, diskText, forReadme, hasRow, README_ROWS, withReadmeResult, withResult } from "./report.ts";
+import {
+  barsIn,
+  diskText,
+  forReadme,
+  hasRow,
+  README_ROWS,
+  SLOW_DISK_ROWS,
+  withReadmeResult,
+  withResult,
+} from "./report.ts";
 import type { Result } from "./row.ts";
 import type { SpeedCheck } from "./steadiness.ts";
 
-/** These rows of the README are published from a slowed disk, and all other rows from the disk of TMPDIR. */
-export const SLOW_DISK_ROWS: readonly string[] = ["web", "workers", "disk-set", "uncached-get"];
-/** The lowest and highest times of that disk. */
+/** The lowest and highest times of the disk from which `SLOW_DISK_ROWS` are published. */
 const SLOW_DISK: Readonly<Record<keyof DiskTimes, readonly [number, number]>> = { syncMs: [3, 5], readMs: [4, 6] };
 
 /** `--write` changes no file, for the reason in the message. */

@@ -10,7 +10,8 @@ import { type Figures, type Result, type Row, ratiosOf } from "./row.ts";
 const HEAD = "| row | work | EnvelopeDB | best peer | ratio (rounds) | generator |\n|---|---|---|---|---|---|\n";
 
 const README_COLUMNS = ["EnvelopeDB", "Valkey", "Kvrocks", "PostgreSQL", "SQLite"];
-export const README_HEAD = `| work | disk | ${README_COLUMNS.join(" | ")} | ratio (rounds) |\n|${"---|".repeat(README_COLUMNS.length + 3)}\n`;
+const README_HEADINGS = ["work", ...README_COLUMNS, "ratio (range)"];
+export const README_HEAD = `| ${README_HEADINGS.join(" | ")} |\n|${"---|".repeat(README_HEADINGS.length)}\n`;
 
 /** The rows that the README shows, in its order, each with a description that needs no other page. */
 export const README_ROWS: Readonly<Record<string, string>> = {
@@ -28,6 +29,12 @@ export const README_ROWS: Readonly<Record<string, string>> = {
   "uncached-get": "GET of data beyond memory",
 };
 
+/** These rows of the README are published from a slowed disk, and all other rows from the disk of TMPDIR. */
+export const SLOW_DISK_ROWS: readonly string[] = ["web", "workers", "disk-set", "uncached-get"];
+
+/** Begins the line that stands above the README's rows of one disk. */
+export const DISK_LABEL = "**Disk:**";
+
 /** The cells from "EnvelopeDB" on. */
 export function cellsOf(result: Result): string[] {
   const { row } = result;
@@ -42,7 +49,8 @@ export function cellsOf(result: Result): string[] {
     return [amount(row, own), "", "", goal, generator];
   }
   const { peer, ratio, byRound } = best;
-  const range = `${Math.min(...byRound).toFixed(1)}–${Math.max(...byRound).toFixed(1)}`;
+  // With fewer digits than the ratio has, rounding could put the ratio outside its range.
+  const range = `${Math.min(...byRound).toFixed(2)}–${Math.max(...byRound).toFixed(2)}`;
   const goal = row.goal === undefined ? "" : verdict(String(row.goal), ratio >= row.goal);
   return [amount(row, own), named(row, peer), `${ratio.toFixed(2)} (${range})`, goal, generator];
 }
@@ -81,10 +89,25 @@ export function forReadme({ row, figures }: Result): Result {
   return { row, figures: figures.filter((each) => README_COLUMNS.some((column) => belongsTo(column, each))) };
 }
 
-/** The README with this result in its table. */
+/** The README with this result in its table. The line above the result's group of rows gets the times of `disk`. */
 export function withReadmeResult(readme: string, result: Result, disk: DiskTimes): string {
   const { start, end, lines } = tableIn(readme, README_HEAD);
-  const work = README_ROWS[result.row.name]!;
+  lines.set(README_ROWS[result.row.name]!, readmeLineOf(result));
+  const diskLines = [...lines.values()].filter((line) => line.includes(DISK_LABEL));
+  const isSlow = SLOW_DISK_ROWS.includes(result.row.name);
+  const measured = `| ${DISK_LABEL} ${diskText(disk)} |${"  |".repeat(README_HEADINGS.length - 1)}\n`;
+  const rowsOf = (slow: boolean): string[] =>
+    Object.entries(README_ROWS).flatMap(([name, work]) =>
+      SLOW_DISK_ROWS.includes(name) === slow ? (lines.get(work) ?? []) : [],
+    );
+  const firstDisk = isSlow ? (diskLines[0] ?? measured) : measured;
+  const secondDisk = isSlow ? measured : (diskLines[1] ?? measured);
+  // A run without `--write` measures both groups on one disk, and names it once.
+  const table = [firstDisk, ...rowsOf(false), secondDisk === firstDisk ? "" : secondDisk, ...rowsOf(true)];
+  return readme.slice(0, start) + table.join("") + readme.slice(end);
+}
+
+function readmeLineOf(result: Result): string {
   // A peer can take part with several settings. Its column shows the best.
   const ranked = [result.figures[0]!, ...ratiosOf(result).map(({ peer }) => peer)];
   const amounts = README_COLUMNS.map((column) => {
@@ -92,9 +115,7 @@ export function withReadmeResult(readme: string, result: Result, disk: DiskTimes
     return figures === undefined ? "" : amount(result.row, figures);
   });
   const [, , ratio] = cellsOf(forReadme(result));
-  lines.set(work, `| ${[work, diskText(disk), ...amounts, ratio].join(" | ")} |\n`);
-  const ordered = Object.values(README_ROWS).map((each) => lines.get(each) ?? "");
-  return readme.slice(0, start) + ordered.join("") + readme.slice(end);
+  return `| ${[README_ROWS[result.row.name], ...amounts, ratio].join(" | ")} |\n`;
 }
 
 function belongsTo(column: string, { contestant }: Figures): boolean {

@@ -6,7 +6,7 @@ import { resolve } from "node:path";
 import { chartOf } from "../../bench/compare/chart.ts";
 import { resp } from "../../bench/compare/dialects.ts";
 import { generate } from "../../bench/compare/generator.ts";
-import { barsIn, cellsOf, README_ROWS, withReadmeResult, withResult } from "../../bench/compare/report.ts";
+import { barsIn, cellsOf, README_HEAD, README_ROWS, withReadmeResult, withResult } from "../../bench/compare/report.ts";
 import type { Result, Row } from "../../bench/compare/row.ts";
 import { Workload } from "../../bench/compare/workload.ts";
 import { postgresFolder } from "../../bench/support/postgres.ts";
@@ -27,8 +27,8 @@ describe("the report", () => {
   });
 
   test("the best peer has the highest rate, or the lowest time", () => {
-    expect(cellsOf(result("a", "/s"))).toEqual(["6 k/s", "high: 3 k/s", "2.00 (1.0–30.0)", "1", ""]);
-    expect(cellsOf(result("a", " ms"))).toEqual(["6,000 ms", "low: 1,500 ms", "0.25 (0.0–0.5)", "1, missed", ""]);
+    expect(cellsOf(result("a", "/s"))).toEqual(["6 k/s", "high: 3 k/s", "2.00 (1.00–30.00)", "1", ""]);
+    expect(cellsOf(result("a", " ms"))).toEqual(["6,000 ms", "low: 1,500 ms", "0.25 (0.02–0.50)", "1, missed", ""]);
   });
 
   test("a result replaces its own row and nothing else", async () => {
@@ -36,10 +36,12 @@ describe("the report", () => {
     const page = withResult(withResult(published, result("mget", "/s")), result("mset", " ms"));
     const changed = { mget: { peer: "high", ratio: 2 }, mset: { peer: "low", ratio: 0.25 } };
     expect(barsIn(page)).toEqual(barsIn(published).map((bar) => ({ ...bar, ...changed[bar.name] })));
-    expect(page).toContain("| mset | work | 6,000 ms | low: 1,500 ms | 0.25 (0.0–0.5) |  |\n");
+    expect(page).toContain("| mset | work | 6,000 ms | low: 1,500 ms | 0.25 (0.02–0.50) |  |\n");
     const aroundTable = (text: string) => text.replace(/\| row \| work.*\n(\|.*\n)+/, "");
     expect(aroundTable(page)).toBe(aroundTable(published));
   });
+
+  const diskLine = (times: string): string => `| **Disk:** ${times} |  |  |  |  |  |  |`;
 
   test("a result reaches its row of the README, and nothing else there", async () => {
     const readme = await docs("../../README.md");
@@ -50,11 +52,24 @@ describe("the report", () => {
       { contestant: "Kvrocks 2.14 with its defaults", values: [1_000, 1_000, 1_000] },
       { contestant: "Kvrocks 2.14", values: [2_000, 2_000, 2_000] },
     ];
-    const cells = "sync 0.21 ms, read 4.3 ms | 6 k/s |  | 2 k/s |  |  | 3.00 (1.5–45.0)";
+    const cells = "6 k/s |  | 2 k/s |  |  | 3.00 (1.50–45.00)";
     const row = `| ${README_ROWS["first-sets"]} |`;
     const lines = readme.split("\n").map((line) => (line.startsWith(row) ? `${row} ${cells} |` : line));
+    lines[lines.findIndex((line) => line.startsWith("| **Disk:**"))] = diskLine("sync 0.21 ms, read 4.3 ms");
     expect(withReadmeResult(readme, { ...measured, figures }, { syncMs: 0.214, readMs: 4.31 })).toBe(lines.join("\n"));
     expect(lines.join("\n")).not.toBe(readme);
+  });
+
+  test("the README's table names each disk once, above its rows", async () => {
+    const disksIn = (text: string) => text.split("\n").filter((line) => line.includes("Disk:"));
+    const disk = { syncMs: 4, readMs: 5 };
+    const line = diskLine("sync 4 ms, read 5 ms");
+    const readme = await docs("../../README.md");
+    const slowed = withReadmeResult(readme, result("workers", "/s"), disk);
+    expect(disksIn(slowed)).toEqual([disksIn(readme)[0]!, line]);
+    expect(slowed).toContain(`${line}\n| ${README_ROWS.web} |`);
+    const results = ["web", "queue", "workers"].map((name) => result(name, "/s"));
+    expect(disksIn(results.reduce((table, each) => withReadmeResult(table, each, disk), README_HEAD))).toEqual([line]);
   });
 
   test("the published chart shows the published table", async () => {

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { publish, Refusal, rowsOfDisk, SLOW_DISK_ROWS } from "../../bench/compare/publish.ts";
-import { README_ROWS } from "../../bench/compare/report.ts";
+import { publish, Refusal, rowsOfDisk } from "../../bench/compare/publish.ts";
+import { README_ROWS, SLOW_DISK_ROWS } from "../../bench/compare/report.ts";
 import { type Plan, type Result, steadyTurns } from "../../bench/compare/row.ts";
 import { type Machine, PAUSES_MAX, REPEATS_MAX, SpeedCheck } from "../../bench/compare/steadiness.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";

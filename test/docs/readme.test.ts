@@ -2,8 +2,7 @@
 import { expect, test } from "bun:test";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
-import { SLOW_DISK_ROWS } from "../../bench/compare/publish.ts";
-import { barsIn, README_HEAD, README_ROWS } from "../../bench/compare/report.ts";
+import { barsIn, DISK_LABEL, README_HEAD, README_ROWS, SLOW_DISK_ROWS } from "../../bench/compare/report.ts";
 import { open } from "../../src/embedded.ts";
 import { longTest } from "../scale.ts";
 import { blocksIn, rowsIn, sectionOf, textOf } from "./pages.ts";
@@ -15,7 +14,9 @@ test("the README's table is that of the comparison, and the benchmarks repeat no
   const speed = sectionOf("README.md", "Speed");
   expect(speed).toContain(README_HEAD);
   expect(Object.keys(README_ROWS).length).toBeLessThanOrEqual(12);
-  expect(rowsIn(speed).map(([work]) => work)).toEqual(Object.values(README_ROWS));
+  const works = Object.values(README_ROWS);
+  const disk = expect.stringContaining(DISK_LABEL);
+  expect(rowsIn(speed).map(([work]) => work)).toEqual([disk, ...works.slice(0, -4), disk, ...works.slice(-4)]);
   expect(Object.keys(README_ROWS).slice(-4)).toEqual(SLOW_DISK_ROWS);
   expect(speed).toContain("The last four rows ran on a disk that was slowed on purpose");
   expect(barsIn(textOf("docs/reference/benchmarks.md")).filter(({ name }) => name in README_ROWS)).toEqual([]);
