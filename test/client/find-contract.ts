@@ -159,7 +159,7 @@ export function queries(newBucket: () => Promise<string>, db: () => Database): v
       InvalidArgumentError,
     );
     expect(await failure(db().bucket("none").find({ scan: true }))).toBeInstanceOf(NoBucketError);
-    expect(await failure(db().transaction((tx) => tx.bucket(name).find({ scan: true })))).toBeInstanceOf(
+    expect(await failure(db().transaction((tx) => tx.bucket(name).nearest("v", [1])))).toBeInstanceOf(
       InvalidArgumentError,
     );
   });
