@@ -12,7 +12,7 @@ import { open } from "../../src/embedded.ts";
 import { isSetting } from "../../src/core/settings/setting-table.ts";
 import { parseSetting, resolveSettings, scopeOf, settingDocs } from "../../src/node/config.ts";
 import { commandTable } from "../../src/server/commands.ts";
-import { blocksIn, codeIn, PAGES, ROOT, rowsUnder, textOf } from "./pages.ts";
+import { blocksIn, codeIn, PAGES, ROOT, rowsIn, rowsUnder, sectionOf, textOf } from "./pages.ts";
 import { PORT_MODULES } from "../../src/node/port-modules.ts";
 
 let database: Awaited<ReturnType<typeof open>>;
@@ -226,9 +226,10 @@ test("INFO has the fields that the manual explains, and every field of a shard o
   const ofShards = (/^shard0:(applied_index=.*)\r$/m.exec(said)?.[1] ?? "")
     .split(",")
     .map((field) => field.replace(/=.*/, ""));
-  const namesIn = (page: string): string[] => rowsUnder(page, "figure", "field").flatMap(([cell = ""]) => codeIn(cell));
-  expect(namesIn("docs/internals/diagnostics.md").sort()).toEqual(ofShards.sort());
-  const documented = namesIn("docs/reference/monitoring.md");
+  const page = "docs/reference/monitoring.md";
+  const namesIn = (rows: string[][]): string[] => rows.flatMap(([cell = ""]) => codeIn(cell));
+  expect(namesIn(rowsIn(sectionOf(page, "INFO shards"))).sort()).toEqual(ofShards.sort());
+  const documented = namesIn(rowsUnder(page, "figure", "field")).filter((name) => !ofShards.includes(name));
   expect(documented.filter((name) => name.includes("_") && !fields.includes(name))).toEqual([]);
   expect(fields.filter((name) => name.startsWith("mem_") && !documented.includes(name))).toEqual([
     "mem_clients_normal",
