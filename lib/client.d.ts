@@ -418,102 +418,6 @@ type SettingOptions<IsChangeable extends boolean> = {
 declare const LEVELS: readonly ["quorum", "one", "local_quorum", "all"];
 type Level = (typeof LEVELS)[number];
 
-/** The interface of schemas and migrations. Types only. */
-
-/** A JSON Schema of draft 2020-12, such as the result of zod's `toJSONSchema`. */
-type JsonSchema = object | boolean;
-interface SchemaVersion {
-    readonly version: number;
-    readonly schema: JsonSchema;
-    /** True for the newest version, unless it is disabled. */
-    readonly enforced: boolean;
-}
-/** The first reason why a schema refuses a stored value. */
-interface SchemaViolation<K = string> {
-    readonly key: K;
-    readonly keyBytes: Uint8Array;
-    /** The part of the value, such as `$.tags[0]`. */
-    readonly path: string;
-    /** The keyword, or `json`, `size` or `budget` if the value could not be checked. */
-    readonly rule: string;
-    /** The keyword's place in the schema, such as `#/properties/tags/items/type`. */
-    readonly schemaPath: string;
-    readonly message: string;
-}
-/** Without `version` and `schema`, the newest version is used. `timeoutMs` applies to each page. */
-interface SchemaCheckOptions extends CallOptions {
-    readonly version?: number | undefined;
-    /** A schema to try before it is added. */
-    readonly schema?: JsonSchema | undefined;
-}
-/** The JSON Schema that the server enforces for every writer of a bucket. */
-interface Schemas<K = string> {
-    /**
-     * Adds the next version and returns its number. From then on, a write that it refuses rejects with
-     * SchemaViolationError. Stored values are not checked. Adding the enforced schema again changes nothing.
-     */
-    add(schema: JsonSchema, options?: CallOptions): Promise<number>;
-    /** Returns the newest 100 versions, oldest first. */
-    list(options?: CallOptions): Promise<SchemaVersion[]>;
-    /** Returns one version, by default the newest. */
-    get(version?: number, options?: CallOptions): Promise<SchemaVersion | undefined>;
-    /** Lets the bucket accept any value again, until the next `add`. */
-    disable(options?: CallOptions): Promise<void>;
-    /** Yields the stored values that a schema would refuse, in no particular order. */
-    check(options?: SchemaCheckOptions): AsyncIterableIterator<SchemaViolation<K>>;
-}
-/**
- * Returns the new value of a key, or undefined to leave it. It may be called again for a key, also with a value that it
- * has returned. The old value has passed the bucket's codec, but not its option `schema`.
- */
-type Migration<T, Old = unknown, K = string> = (value: Old, key: K) => T | undefined | Promise<T | undefined>;
-interface MigrationProgress {
-    readonly scanned: number;
-    readonly changed: number;
-    /**
-     * The changed values that have left a unique index, because a field is gone or has another type now. Other keys may
-     * take their values. Absent if the bucket has no unique index.
-     */
-    readonly leftUniqueIndex?: number;
-    /** Pass it as `after` to continue from here. Null at the end. */
-    readonly cursor: string | null;
-}
-/** `timeoutMs` applies to each request. */
-interface MigrateOptions extends CallOptions {
-    readonly prefix?: Key;
-    readonly after?: string | null | undefined;
-    /** Called after each page, when all keys up to the cursor are done. */
-    readonly onProgress?: (progress: MigrationProgress) => unknown;
-}
-
-/**
- * The part of the Standard Schema interface (standardschema.dev, version 1) that the client uses. Validators like zod,
- * valibot and arktype implement it. Types only.
- */
-interface StandardSchema<T> {
-    readonly "~standard": {
-        readonly version: 1;
-        readonly vendor: string;
-        readonly validate: (value: unknown) => SchemaResult<T> | Promise<SchemaResult<T>>;
-        readonly types?: {
-            readonly input: unknown;
-            readonly output: T;
-        } | undefined;
-    };
-}
-type SchemaResult<T> = {
-    readonly value: T;
-    readonly issues?: undefined;
-} | {
-    readonly issues: readonly SchemaIssue[];
-};
-interface SchemaIssue {
-    readonly message: string;
-    readonly path?: readonly (PropertyKey | {
-        readonly key: PropertyKey;
-    })[] | undefined;
-}
-
 /** The interface of indexes and queries. Types only. Where a bucket has a type, they check names and values by it. */
 
 type Scalar = string | number | bigint | boolean | Date;
@@ -536,6 +440,14 @@ interface Operators<Value> {
     readonly lt?: Bound<Value> | undefined;
     readonly lte?: Bound<Value> | undefined;
     readonly startsWith?: (Value extends string ? string : never) | undefined;
+    /** No index serves these two, so the query needs one for another condition or for its order, or else `scan`. */
+    readonly endsWith?: (Value extends string ? string : never) | undefined;
+    readonly contains?: (Value extends string ? string : never) | undefined;
+    /**
+     * With false, `eq`, `ne`, `in`, `startsWith`, `endsWith` and `contains` ignore case, as an index with this option
+     * does. It is refused beside a range, and without one of these operators.
+     */
+    readonly caseSensitive?: (Value extends string ? boolean : never) | undefined;
     readonly exists?: boolean | undefined;
     /** The text has a word that begins with each term, whatever the case and accents. Without a term nothing matches. */
     readonly search?: (Value extends string ? string : never) | undefined;
@@ -569,6 +481,8 @@ interface FindOptions<T> extends FilterOptions<T> {
     readonly includeMissing?: boolean | undefined;
     /** The most entries of the page (default: 100), or of a loop (default: all). */
     readonly limit?: number | undefined;
+    /** Skips so many matches, once. The node has to read them, so a cursor is cheaper. It is refused beside a cursor. */
+    readonly offset?: number | undefined;
     /** The `cursor` of the previous page. Null and the empty text mean the first page. */
     readonly after?: string | null | undefined;
     /** Lets the query run without a fitting index, so it may read all keys. */
@@ -580,13 +494,18 @@ interface FoundPage<Found> extends Page<Found> {
 }
 /** Await it for one page, iterate over it for all entries, or count them. It sends nothing before that. */
 interface Query<Found, Path = string> extends Promise<FoundPage<Found>>, AsyncIterable<Found> {
-    /** Counts all matches, whatever `limit` and `after` are. */
+    /** Counts all matches, whatever `limit`, `offset` and `after` are. */
     count(): Promise<number>;
     /**
      * Counts all matches by their values in a field, in the order of those values. A match without the field is left out,
      * and one with an array counts for each distinct element. Rejects with TOO_LARGE beyond 10,000 groups.
      */
     countBy<Value extends GroupValue = GroupValue>(field: Path): Promise<Map<Value, number>>;
+    /**
+     * Deletes the entries that a loop would give, and returns their number. It leaves a value alone that has stopped
+     * matching. It works page by page, and is atomic only in a transaction.
+     */
+    delete(): Promise<number>;
 }
 /** A date is stored as a string. An integer beyond 2^53 is a bigint. */
 type GroupValue = Exclude<Scalar, Date>;
@@ -703,6 +622,106 @@ interface BucketQueries<T, K = string> {
     nearest(field: FieldPath<T>, vector: ArrayLike<number>, options?: NearestOptions<T> & {
         readonly keysOnly?: false;
     }): Promise<Neighbour<Entry<T, K>>[]>;
+}
+
+/** The interface of schemas and migrations. Types only. */
+
+/** A JSON Schema of draft 2020-12, such as the result of zod's `toJSONSchema`. */
+type JsonSchema = object | boolean;
+interface SchemaVersion {
+    readonly version: number;
+    readonly schema: JsonSchema;
+    /** True for the newest version, unless it is disabled. */
+    readonly enforced: boolean;
+}
+/** The first reason why a schema refuses a stored value. */
+interface SchemaViolation<K = string> {
+    readonly key: K;
+    readonly keyBytes: Uint8Array;
+    /** The part of the value, such as `$.tags[0]`. */
+    readonly path: string;
+    /** The keyword, or `json`, `size` or `budget` if the value could not be checked. */
+    readonly rule: string;
+    /** The keyword's place in the schema, such as `#/properties/tags/items/type`. */
+    readonly schemaPath: string;
+    readonly message: string;
+}
+/** Without `version` and `schema`, the newest version is used. `timeoutMs` applies to each page. */
+interface SchemaCheckOptions extends CallOptions {
+    readonly version?: number | undefined;
+    /** A schema to try before it is added. */
+    readonly schema?: JsonSchema | undefined;
+}
+/** The JSON Schema that the server enforces for every writer of a bucket. */
+interface Schemas<K = string> {
+    /**
+     * Adds the next version and returns its number. From then on, a write that it refuses rejects with
+     * SchemaViolationError. Stored values are not checked. Adding the enforced schema again changes nothing,
+     * but an earlier one is enforced again.
+     */
+    add(schema: JsonSchema, options?: CallOptions): Promise<number>;
+    /** Returns the newest 100 versions, oldest first. */
+    list(options?: CallOptions): Promise<SchemaVersion[]>;
+    /** Returns one version, by default the newest. */
+    get(version?: number, options?: CallOptions): Promise<SchemaVersion | undefined>;
+    /** Lets the bucket accept any value again, until the next `add`. */
+    disable(options?: CallOptions): Promise<void>;
+    /** Yields the stored values that a schema would refuse, in no particular order. */
+    check(options?: SchemaCheckOptions): AsyncIterableIterator<SchemaViolation<K>>;
+}
+/**
+ * Returns the new value of a key, or undefined to leave it. It may be called again for a key, also with a value that it
+ * has returned. The old value has passed the bucket's codec, but not its option `schema`.
+ */
+type Migration<T, Old = unknown, K = string> = (value: Old, key: K) => T | undefined | Promise<T | undefined>;
+interface MigrationProgress {
+    /** With `where`, only the matches count. */
+    readonly scanned: number;
+    readonly changed: number;
+    /**
+     * The changed values that have left a unique index, because a field is gone or has another type now. Other keys may
+     * take their values. Absent if the bucket has no unique index.
+     */
+    readonly leftUniqueIndex?: number;
+    /** Pass it as `after` to continue from here. Null at the end. */
+    readonly cursor: string | null;
+}
+/** `timeoutMs` applies to each request. */
+interface MigrateOptions<Old = unknown> extends CallOptions {
+    /** Changes only the values that match, as in `find`. It needs no index. */
+    readonly where?: Where<Old> | undefined;
+    readonly prefix?: Key;
+    readonly after?: string | null | undefined;
+    /** Called after each page, when all keys up to the cursor are done. */
+    readonly onProgress?: (progress: MigrationProgress) => unknown;
+}
+
+/**
+ * The part of the Standard Schema interface (standardschema.dev, version 1) that the client uses. Validators like zod,
+ * valibot and arktype implement it. Types only.
+ */
+interface StandardSchema<T> {
+    readonly "~standard": {
+        readonly version: 1;
+        readonly vendor: string;
+        readonly validate: (value: unknown) => SchemaResult<T> | Promise<SchemaResult<T>>;
+        readonly types?: {
+            readonly input: unknown;
+            readonly output: T;
+        } | undefined;
+    };
+}
+type SchemaResult<T> = {
+    readonly value: T;
+    readonly issues?: undefined;
+} | {
+    readonly issues: readonly SchemaIssue[];
+};
+interface SchemaIssue {
+    readonly message: string;
+    readonly path?: readonly (PropertyKey | {
+        readonly key: PropertyKey;
+    })[] | undefined;
 }
 
 /** The plan of a growth, and the progress of moves. Any thread, and the portable client. */
@@ -1649,7 +1668,7 @@ interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, 
     setPath(key: Key, path: string, value: unknown, options?: KeyOptions): Promise<boolean>;
     readonly schemas: Schemas<K>;
     /** Rewrites all values with a function, and keeps their expiry. It never overwrites a write of another client. */
-    migrate<Old = unknown>(change: Migration<T, Old, K>, options?: MigrateOptions): Promise<MigrationProgress>;
+    migrate<Old = unknown>(change: Migration<T, Old, K>, options?: MigrateOptions<Old>): Promise<MigrationProgress>;
     /**
      * Runs a command on one key by its name, such as `setrange` or `bitcount`, with the arguments that follow the key in
      * RESP. It works on the stored bytes, without the bucket's codec and schema. A write is executed once, and a read is
@@ -1740,7 +1759,7 @@ interface Watcher<T, K = string> extends AsyncIterableIterator<WatchEvent<T, K>>
     close(): void;
 }
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
-interface TransactionBucket<T, K = string> extends Pick<Bucket<T, K>, "count" | "expire" | "get" | "getMany" | "has" | "name" | "path" | "persist" | "scanPage" | "ttl">, Pick<Bucket<T, K>, "append" | "call" | "clear" | "delete" | "deleteMany" | "increment" | "putMany" | "setPath" | "swap" | "take">, BucketCollections<T> {
+interface TransactionBucket<T, K = string> extends Pick<Bucket<T, K>, "count" | "expire" | "find" | "get" | "getMany" | "has" | "name" | "path" | "persist" | "scanPage" | "ttl">, Pick<Bucket<T, K>, "append" | "call" | "clear" | "delete" | "deleteMany" | "increment" | "putMany" | "setPath" | "swap" | "take">, BucketCollections<T> {
     /** Adds a new key to a ledger. It has no result, because the record gets its number only at the commit. */
     add(key: Key, value: T): Promise<unknown>;
     put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;

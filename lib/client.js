@@ -128,6 +128,18 @@ function concatBytes(pieces) {
 function readU32(bytes, offset) {
   return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
 }
+function copyBytes(source, start, end, target, offset) {
+  if (end - start > LOOP_BYTES_MAX)
+    copy.call(source, target, offset, start, end);
+  else
+    for (let from = start, to = offset;from < end; )
+      target[to++] = source[from++];
+}
+function grown(numbers, length = 2 * numbers.length) {
+  const larger = new Uint32Array(length);
+  larger.set(numbers);
+  return larger;
+}
 function copyWithRoom(bytes, byteCount) {
   noteAllocated(byteCount);
   const larger = new Uint8Array(byteCount);
@@ -258,13 +270,26 @@ function withCode(code) {
     }
   };
 }
+function shareInstances() {
+  const classes = { ...CLASSES, EnvelopeError, SchemaError, LeaseLostError, PermanentJobError };
+  for (const [id, errorClass] of Object.entries(classes)) {
+    let value = function(tested) {
+      if (this !== errorClass)
+        return Function.prototype[Symbol.hasInstance].call(this, tested);
+      return typeof tested === "object" && tested !== null && mark in tested;
+    };
+    const mark = Symbol.for(`envelopedb.error.${id}`);
+    Object.defineProperty(errorClass.prototype, mark, { value: true });
+    Object.defineProperty(errorClass, Symbol.hasInstance, { value, configurable: true, writable: true });
+  }
+}
 function newError(code, message, retry, cause) {
   return new CLASSES[code](message, retry, cause);
 }
 function errorOf(code, message, retry, cause) {
   return newError(code, message, retry, cause);
 }
-var CorruptionError, IoError, DiskFullError, UnavailableError, OverloadedError, UnknownOutcomeError, ShuttingDownError, FencedError, InvalidArgumentError, TooLargeError, NoBucketError, BucketExistsError, NotAnIntegerError, OverflowError, NotJsonError, ProtocolError, ConfigError, DirectoryInUseError, ForeignDirectoryError, NewerFormatError, MissingFileError, HistoryGoneError, SessionGoneError, MemberExistsError, NoMemberError, NoQuorumError, UnauthenticatedError, BadCredentialsError, ForbiddenError, RateLimitedError, QuotaExceededError, CrossShardError, ConflictError, WrongTypeError, AppendOnlyError, DuplicateError, NoIndexError, SchemaViolationError, DeadlockError, AbortedError, NotAFloatError, NoKeyError, DeadlineExceededError, CancelledError, SchemaError, LeaseLostError, PermanentJobError, CLASSES;
+var CorruptionError, IoError, DiskFullError, UnavailableError, OverloadedError, UnknownOutcomeError, ShuttingDownError, FencedError, InvalidArgumentError, TooLargeError, NoBucketError, BucketExistsError, NotAnIntegerError, OverflowError, NotJsonError, ProtocolError, ConfigError, DirectoryInUseError, ForeignDirectoryError, NewerFormatError, MissingFileError, HistoryGoneError, SessionGoneError, MemberExistsError, NoMemberError, NoQuorumError, UnauthenticatedError, BadCredentialsError, ForbiddenError, RateLimitedError, QuotaExceededError, CrossShardError, ConflictError, WrongTypeError, AppendOnlyError, DuplicateError, NoIndexError, SchemaViolationError, DeadlockError, AbortedError, NotAFloatError, NoKeyError, DeadlineExceededError, CancelledError, SchemaError, LeaseLostError, PermanentJobError, CLASSES, FIRST_COPY, shareFirstCopy;
 var init_errors2 = __esm(() => {
   init_errors();
   init_exact_json();
@@ -434,6 +459,13 @@ var init_errors2 = __esm(() => {
     DEADLINE_EXCEEDED: DeadlineExceededError,
     CANCELLED: CancelledError
   };
+  FIRST_COPY = Symbol.for("envelopedb.errors");
+  shareFirstCopy = Reflect.get(globalThis, FIRST_COPY);
+  if (shareFirstCopy === undefined)
+    Reflect.defineProperty(globalThis, FIRST_COPY, { value: shareInstances });
+  else
+    for (const share of [shareFirstCopy, shareInstances])
+      share();
 });
 
 // src/client/lost-values.ts
@@ -482,6 +514,23 @@ function lost(what) {
 function stepOf(name) {
   return /^[^.[\]"]+$/.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
 }
+function strippedField(stored, output, met = new Set) {
+  const isArray = Array.isArray(stored);
+  const isAlike = isArray ? Array.isArray(output) && output.length === stored.length : [stored, output].every(isPlain);
+  if (!isAlike || met.has(stored))
+    return null;
+  met.add(stored);
+  const kept = output;
+  for (const [name, field] of Object.entries(stored)) {
+    const below = field === undefined || Object.hasOwn(kept, name) ? strippedField(field, kept[name], met) : "";
+    if (below !== null)
+      return (isArray ? `[${name}]` : stepOf(name)) + below;
+  }
+  return null;
+}
+function isPlain(value) {
+  return Object.prototype.toString.call(value) === "[object Object]";
+}
 var above;
 var init_lost_values = __esm(() => {
   above = [];
@@ -492,7 +541,7 @@ function isWholeBuffer(stored) {
   return stored.length > SHORT_BYTES_MAX && stored.length === stored.buffer.byteLength;
 }
 function json() {
-  return { name: "json", encode: encodeJson, decode: (stored) => decodeJson(stored) };
+  return { name: "json", encode: encodeJson, decode: decodeJson };
 }
 function encodeText(value) {
   if (typeof value !== "string" || value.length > SHORT_TEXT_MAX)
@@ -581,7 +630,7 @@ var init_codec = __esm(() => {
   bytes = {
     name: "bytes",
     encode: checkedBytes,
-    decode: (stored) => isWholeBuffer(stored) ? stored : stored.slice()
+    decode: (stored) => isWholeBuffer(stored) ? stored : plainBytes(stored).slice()
   };
   text2 = {
     name: "text",
@@ -663,7 +712,7 @@ function withCopiedFields(value, copy, known) {
 }
 var NARROWING_OPTIONS;
 var init_captured = __esm(() => {
-  NARROWING_OPTIONS = ["prefix", "start", "end", "after", "ifAbsent", "ifPresent", "ifVersion", "ifValue"];
+  NARROWING_OPTIONS = ["where", "prefix", "start", "end", "after", "ifAbsent", "ifPresent", "ifVersion", "ifValue"];
 });
 
 // src/core/text/units.ts
@@ -1673,7 +1722,7 @@ var init_known_options = __esm(() => {
     "the target of a watch": { prefix: true },
     publish: { ...CALL, bucket: true, codec: true },
     subscribe: { ...CALL, bucket: true, codec: true, onMissed: true, onInvalid: true },
-    migrate: { ...CALL, prefix: true, after: true, onProgress: true },
+    migrate: { ...CALL, where: true, prefix: true, after: true, onProgress: true },
     "schemas.check": { ...CALL, version: true, schema: true },
     "batch.put": { ...CONDITION, ...EXPIRY },
     "batch.increment": LIFETIME,
@@ -2227,13 +2276,175 @@ class BinaryFrameReader {
     this.#isHeld = true;
   }
 }
-var BINARY_MAGIC, BINARY_VERSION_MIN = 1, BINARY_VERSION_MAX = 1, BINARY_HEADER_BYTES = 16, GREETING_FRAME_BYTES_MAX, COMPRESSED_BODY_BYTES_MIN = 1024, EXPANSION_MAX = 100, NO_REQUEST = 0, SCANS_OF_CONNECTION_MAX = 16, TRANSACTIONS_OF_CONNECTION_MAX = 256, STEP_OPERATIONS_MAX = 1024, TRANSACTION_LOCKS_MAX = 1e4, TRANSACTION_MS_MAX = 600000, LENGTH_AND_CRC_BYTES = 8, FLAG_COMPRESSED = 1;
+var BINARY_MAGIC, BINARY_VERSION_MIN = 1, BINARY_VERSION_MAX = 1, BINARY_HEADER_BYTES = 16, GREETING_FRAME_BYTES_MAX, COMPRESSED_BODY_BYTES_MIN = 1024, EXPANSION_MAX = 100, NO_REQUEST = 0, SCANS_OF_CONNECTION_MAX = 16, TRANSACTIONS_OF_CONNECTION_MAX = 256, STEP_OPERATIONS_MAX = 1024, TRANSACTION_LOCKS_MAX = 1e4, TRANSACTION_MS_MAX = 600000, LENGTH_AND_CRC_BYTES = 8, FLAG_COMPRESSED = 1, NO_TRANSACTION_QUERIES = "a query in a transaction needs all members to run a build that has the feature queriesInTransactions", STARVED_BY_WRITES = "plain writes keep changing what it has queried or scanned, and do not wait for it; make them in transactions with the same query";
 var init_binary_format = __esm(() => {
   init_bytes();
   init_errors();
   init_chunk_queue();
   BINARY_MAGIC = Uint8Array.of(237, 68, 66, 1);
   GREETING_FRAME_BYTES_MAX = 64 * 1024;
+});
+
+// src/core/bytes/slab-bytes.ts
+function slabBytes(byteCount) {
+  if (byteCount > SLAB_BYTES / 4) {
+    noteAllocated(byteCount);
+    return new Uint8Array(byteCount);
+  }
+  if (usedBytes + byteCount > slab.byteLength) {
+    noteAllocated(SLAB_BYTES);
+    slab = new ArrayBuffer(SLAB_BYTES);
+    usedBytes = 0;
+  }
+  usedBytes += byteCount;
+  return new Uint8Array(slab, usedBytes - byteCount, byteCount);
+}
+function unclearedBytes(byteCount) {
+  if (byteCount <= SLAB_BYTES / 4)
+    return slabBytes(byteCount);
+  noteAllocated(byteCount);
+  const { buffer, byteOffset } = Buffer.allocUnsafeSlow(byteCount);
+  return new Uint8Array(buffer, byteOffset, byteCount);
+}
+
+class Scratch {
+  leftBytes;
+  #byteCount;
+  #buffer = null;
+  constructor(byteCount) {
+    this.leftBytes = this.#byteCount = byteCount;
+  }
+  during(work) {
+    current = this;
+    try {
+      return work();
+    } finally {
+      current = null;
+    }
+  }
+  cut(byteCount) {
+    this.#buffer ??= new ArrayBuffer(this.#byteCount);
+    this.leftBytes -= byteCount;
+    return new Uint8Array(this.#buffer, this.leftBytes, byteCount);
+  }
+  clear() {
+    this.leftBytes = this.#byteCount;
+  }
+  keep() {
+    this.#buffer = null;
+  }
+}
+var SLAB_BYTES, slab, usedBytes = 0, SCRATCH_BYTES, COMMAND_SCRATCH, current = null;
+var init_slab_bytes = __esm(() => {
+  init_allocation();
+  SLAB_BYTES = 16 * 1024;
+  slab = new ArrayBuffer(0);
+  SCRATCH_BYTES = 128 * 1024;
+  COMMAND_SCRATCH = new Scratch(SCRATCH_BYTES);
+});
+
+// src/core/bytes/page-buffer.ts
+class EntryInPlace {
+  bytes;
+  keyStart = 0;
+  keyEnd = 0;
+  valueStart = 0;
+  valueEnd = 0;
+  expiryMs = 0;
+  constructor(bytes) {
+    this.bytes = bytes;
+  }
+  get key() {
+    return this.bytes.subarray(this.keyStart, this.keyEnd);
+  }
+  get value() {
+    return this.bytes.subarray(this.valueStart, this.valueEnd);
+  }
+}
+
+class PageBuffer {
+  count = 0;
+  keys = new Uint8Array(FIRST_BYTES);
+  values = new Uint8Array(FIRST_BYTES);
+  positionStarts = new Uint32Array(FIRST_HITS);
+  valueStarts = new Uint32Array(FIRST_HITS);
+  keyStarts = new Uint32Array(FIRST_HITS);
+  expiries = [];
+  clear() {
+    this.count = 0;
+    if (this.values.length > KEPT_BYTES_MAX)
+      this.values = new Uint8Array(FIRST_BYTES);
+    if (this.keys.length > KEPT_BYTES_MAX)
+      this.keys = new Uint8Array(FIRST_BYTES);
+    return this;
+  }
+  get byteCount() {
+    return this.positionStarts[this.count] + this.valueStarts[this.count];
+  }
+  addPosition(bytes, start, keyStart, end) {
+    const { count } = this;
+    if (count + 1 === this.positionStarts.length) {
+      this.positionStarts = grown(this.positionStarts);
+      this.valueStarts = grown(this.valueStarts);
+      this.keyStarts = grown(this.keyStarts);
+    }
+    const offset = this.positionStarts[count];
+    const last = offset + end - start;
+    if (last > this.keys.length)
+      this.keys = copyWithRoom(this.keys, Math.max(last, 2 * offset));
+    copyBytes(bytes, start, end, this.keys, offset);
+    this.keyStarts[count] = offset + keyStart - start;
+    this.positionStarts[count + 1] = last;
+  }
+  addValue(bytes, start, end, expiryMs) {
+    const offset = this.valueStarts[this.count];
+    const last = offset + end - start + 1;
+    if (last > this.values.length)
+      this.values = copyWithRoom(this.values, Math.max(last, 2 * offset));
+    copyBytes(bytes, start, end, this.values, offset);
+    this.values[last - 1] = 0;
+    this.expiries[this.count] = expiryMs;
+    this.valueStarts[++this.count] = last;
+  }
+  fill(hits) {
+    this.clear();
+    for (const hit of hits) {
+      if (hit instanceof EntryInPlace) {
+        this.addPosition(hit.bytes, hit.keyStart, hit.keyStart, hit.keyEnd);
+        this.addValue(hit.bytes, hit.valueStart, hit.valueEnd, hit.expiryMs);
+      } else {
+        this.addPosition(hit.key, 0, 0, hit.key.length);
+        this.addValue(hit.value, 0, hit.value.length, hit.expiryMs);
+      }
+    }
+    return this;
+  }
+  positionAt(at) {
+    return byteString(this.keys, this.positionStarts[at], this.positionStarts[at + 1]);
+  }
+  keyAt(at) {
+    const start = this.keyStarts[at];
+    const key = new Uint8Array(this.positionStarts[at + 1] - start);
+    copyBytes(this.keys, start, start + key.length, key, 0);
+    return key;
+  }
+  entries() {
+    const { count, valueStarts, expiries } = this;
+    const values = unclearedBytes(valueStarts[count]);
+    copyBytes(this.values, 0, values.length, values, 0);
+    const entries = [];
+    for (let at = 0;at < count; at++) {
+      const value = values.subarray(valueStarts[at], valueStarts[at + 1] - 1);
+      entries.push({ key: this.keyAt(at), value, expiryMs: expiries[at] });
+    }
+    return entries;
+  }
+}
+var KEPT_BYTES_MAX, FIRST_BYTES = 4096, FIRST_HITS = 128;
+var init_page_buffer = __esm(() => {
+  init_bytes();
+  init_slab_bytes();
+  KEPT_BYTES_MAX = 1024 * 1024;
 });
 
 // src/wire/ascii-text.ts
@@ -2317,6 +2528,11 @@ function packBytes(into, value) {
   into.bytes[offset] = BIN8;
   into.bytes[offset + 1] = length;
   into.bytes.set(value, offset + 2);
+}
+function packRange(into, bytes, start, end) {
+  lengthHead(into, BIN8, end - start);
+  const offset = into.reserve(end - start);
+  copyBytes(bytes, start, end, into.bytes, offset);
 }
 function packArray(into, count) {
   if (count < 16)
@@ -2451,11 +2667,20 @@ class PackReader {
       return head;
     return head >= 224 ? head - 256 : this.#number(head);
   }
+  get source() {
+    return this.#bytes;
+  }
+  get offset() {
+    return this.#offset;
+  }
   bytes() {
+    return this.#bytes.subarray(this.skipBytes(), this.#offset);
+  }
+  skipBytes() {
     const head = this.#head();
     if (head < BIN8 || head > BIN8 + 2)
       throw this.invalid("no bytes");
-    return this.#raw(this.#length(head - BIN8));
+    return this.#advance(this.#length(head - BIN8));
   }
   text(bytesMax) {
     const head = this.#head();
@@ -3003,7 +3228,10 @@ var init_find_request_format = __esm(() => {
     find: [61, { deadlineMs, bucket, ...OPTIONS2 }],
     countFound: [62, { deadlineMs, bucket, ...OPTIONS2 }],
     nearest: [63, { deadlineMs, bucket, field: name, vector: bytes2, ...OPTIONS2 }],
-    countFoundBy: [71, { deadlineMs, bucket, field: name, ...OPTIONS2 }]
+    countFoundBy: [71, { deadlineMs, bucket, field: name, ...OPTIONS2 }],
+    findIn: [98, { deadlineMs, transaction: count, bucket, ...OPTIONS2 }],
+    countFoundIn: [99, { deadlineMs, transaction: count, bucket, ...OPTIONS2 }],
+    countFoundByIn: [100, { deadlineMs, transaction: count, bucket, field: name, ...OPTIONS2 }]
   };
 });
 
@@ -3453,8 +3681,9 @@ function isLastReply(reply) {
 function messageCredits(payload) {
   return MESSAGE_CREDITS + payload.length;
 }
-var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entries, bucket3, figureFields, figure, compression, shardCount, layout, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC2, ReplyType, MESSAGE_CREDITS = 64;
+var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entries, hits, bucket3, figureFields, figure, compression, shardCount, layout, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC2, ReplyType, MESSAGE_CREDITS = 64;
 var init_binary_reply_format = __esm(() => {
+  init_page_buffer();
   init_errors();
   init_binary_request_format();
   init_message_pack();
@@ -3549,6 +3778,32 @@ var init_binary_reply_format = __esm(() => {
       const keyType = extra >= 3 ? optional(collectionType).read(from) : undefined;
       closeFields(from, past === null ? extra : Math.max(0, extra - 3));
       return past === null ? entry : withKeyType({ ...entry, ...past }, keyType);
+    }
+  });
+  hits = listOf({
+    write(into, hit) {
+      const isInPlace = hit instanceof EntryInPlace;
+      packArray(into, 3);
+      if (isInPlace)
+        packRange(into, hit.bytes, hit.keyStart, hit.keyEnd);
+      else
+        packBytes(into, hit.key);
+      packInteger2(into, hit.expiryMs);
+      if (isInPlace)
+        packRange(into, hit.bytes, hit.valueStart, hit.valueEnd);
+      else
+        packBytes(into, hit.value);
+    },
+    read(from) {
+      const extra = openFields(from, 3);
+      const hit = new EntryInPlace(from.source);
+      hit.keyStart = from.skipBytes();
+      hit.keyEnd = from.offset;
+      hit.expiryMs = from.count();
+      hit.valueStart = from.skipBytes();
+      hit.valueEnd = from.offset;
+      closeFields(from, extra);
+      return hit;
     }
   });
   bucket3 = {
@@ -3675,7 +3930,7 @@ var init_binary_reply_format = __esm(() => {
         ...{ missing: count, stale: count, duplicates: count, faultyKey: orNil(bytes2) }
       }
     ],
-    found: [170, { entries, cursor: orNil(words), index: orNil(words) }],
+    found: [170, { entries: hits, cursor: orNil(words), index: orNil(words) }],
     counted: [171, { count, index: orNil(words) }],
     neighbours: [
       172,
@@ -3722,19 +3977,19 @@ function compressedBody(name, body) {
 }
 function compress(name, body) {
   if (name === "deflate")
-    return zlib.deflateSync(body, { level: LEVEL2 });
-  return zlib.zstdCompressSync(body, { params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL2 } });
+    return plainBytes(zlib.deflateSync(body, { level: LEVEL2 }));
+  return plainBytes(zlib.zstdCompressSync(body, { params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL2 } }));
 }
 function expand(name, compressed, expandedBytes) {
   const options = { maxOutputLength: Math.max(1, expandedBytes) };
   let expanded;
   try {
-    expanded = name === "deflate" ? zlib.inflateSync(compressed, options) : zlib.zstdDecompressSync(compressed, options);
+    expanded = plainBytes(name === "deflate" ? zlib.inflateSync(compressed, options) : zlib.zstdDecompressSync(compressed, options));
   } catch (cause) {
     throw new EnvelopeError("PROTOCOL", `a body that cannot be expanded: ${messageOf(cause)}`);
   }
   if (expanded.length === expandedBytes)
-    return plainBytes(expanded);
+    return expanded;
   throw new EnvelopeError("PROTOCOL", `a body that expands to ${expanded.length} bytes and not to ${expandedBytes}`);
 }
 function hasZstd() {
@@ -3850,11 +4105,11 @@ class SocketChannel {
     this.#greeting = greeting;
     this.#silenceMs = settings.silenceMs;
     socket.once("data", (chunk) => {
-      const foreign = foreignProtocolIn(chunk);
+      const foreign = foreignProtocolIn(plainBytes(chunk));
       if (foreign !== null)
         this.#end(foreign);
     });
-    socket.on("data", (chunk) => this.#receive(chunk));
+    socket.on("data", (chunk) => this.#receive(plainBytes(chunk)));
     socket.on("error", (error) => this.#end(socketFault(error)));
     socket.on("close", () => this.#end("the node closed the connection"));
     this.#writer.raw(BINARY_MAGIC);
@@ -4077,8 +4332,9 @@ function helloOf(settings, credentials) {
     watchesTopology: true
   };
 }
-var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.8.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT, LASTING;
+var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.9.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT, LASTING;
 var init_socket_channel = __esm(() => {
+  init_bytes();
   init_byte_writer();
   init_errors();
   init_trace_context();
@@ -6208,6 +6464,9 @@ class KeyCalls {
     };
     return this.caller.perform(call, options, types);
   }
+  query(fields, options, type) {
+    return this.caller.perform(plainCall("read", { bucket: this.bucket, ...fields }), options, [type]);
+  }
   write(operation, options, ...types) {
     return this.send(operation, false, options, types);
   }
@@ -6734,8 +6993,8 @@ function checkedObject(options) {
 }
 function wireOptions(given) {
   const { prefix } = given;
-  const options = { ...given, timeoutMs: undefined, signal: undefined, traceparent: undefined, prefix: undefined };
-  return { options: jsonOf(options, "", 0), prefixes: prefix === undefined ? [] : [rangeKey(prefix)] };
+  const json = jsonOfFields(given, "", 0, (name) => !NOT_SENT.has(name));
+  return { options: json, prefixes: prefix === undefined ? [] : [rangeKey(prefix)] };
 }
 function jsonOf(value, place, depth) {
   if (value === null || typeof value === "string" || typeof value === "boolean")
@@ -6754,17 +7013,27 @@ function jsonOf(value, place, depth) {
     const hint = value === undefined ? "; write null to find values without it" : ", which JSON cannot hold";
     throw new InvalidArgumentError(`${place.slice(1)} is ${String(value).slice(0, 64)}${hint}`);
   }
-  const hasConditions = /^\.where(\.\$not|\.\$(and|or)\[\d+\])*$/.test(place);
-  const given = Object.entries(value);
-  const fields = given.filter(([, field]) => hasConditions || field !== undefined);
-  if (place.startsWith(".where.") && fields.length === 0 && given.length > 0)
-    throw new InvalidArgumentError(`${place.slice(1)}.${given[0][0].slice(0, 64)} is undefined`);
-  return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${jsonOf(field, `${place}.${name}`, depth + 1)}`)}}`;
+  return jsonOfFields(value, place, depth);
 }
-var DEPTH_MAX = 100;
+function jsonOfFields(value, place, depth, isSent) {
+  const names = Object.keys(value);
+  let json = "";
+  for (const name of names) {
+    const field = value[name];
+    const isLeftOut = field === undefined && !/^\.where(\.\$not|\.\$(and|or)\[\d+\])*$/.test(place);
+    if (isLeftOut || isSent?.(name) === false)
+      continue;
+    json += `${json === "" ? "" : ","}${JSON.stringify(name)}:${jsonOf(field, `${place}.${name}`, depth + 1)}`;
+  }
+  if (json === "" && names.length > 0 && place.startsWith(".where."))
+    throw new InvalidArgumentError(`${place.slice(1)}.${names[0].slice(0, 64)} is undefined`);
+  return `{${json}}`;
+}
+var DEPTH_MAX = 100, NOT_SENT;
 var init_query_json = __esm(() => {
   init_errors2();
   init_keys();
+  NOT_SENT = new Set(["timeoutMs", "signal", "traceparent", "prefix"]);
 });
 
 // src/client/find/bucket-indexes.ts
@@ -6836,6 +7105,74 @@ var init_bucket_indexes = __esm(() => {
   init_retrying_caller();
   init_query_json();
   init_key_calls();
+});
+
+// src/client/find/stored-page.ts
+function storedEntries(page, values, keysOnly) {
+  const entries = (values.isPlainJson && !keysOnly ? parsedEntries(page) : null) ?? page.entries();
+  page.clear();
+  return entries;
+}
+function parsedEntries(page) {
+  const text = decodeText(page.values.subarray(0, page.valueStarts[page.count]));
+  if (text === null)
+    return null;
+  const { keyStarts, positionStarts, count } = page;
+  const keys = byteString(page.keys, 0, positionStarts[count]);
+  const entries = [];
+  let start = 0;
+  for (let at = 0;at < count; at++) {
+    const end = text.indexOf("\x00", start);
+    const value = parseIfJson(text.slice(start, end));
+    if (value === undefined)
+      return null;
+    const keyBytes = page.keyAt(at);
+    const key = isAscii(keyBytes) ? keys.slice(keyStarts[at], positionStarts[at + 1]) : keyText(keyBytes);
+    entries.push({ key, keyBytes, expiresAt: dateOf(page.expiries[at]), value });
+    start = end + 1;
+  }
+  return start === text.length ? entries : null;
+}
+function isAscii(bytes) {
+  let allBits = 0;
+  for (let i = 0;i < bytes.length; i++)
+    allBits |= bytes[i];
+  return allBits < 128;
+}
+var init_stored_page = __esm(() => {
+  init_bytes();
+  init_exact_json();
+  init_codec();
+  init_keys();
+});
+
+// src/client/find/found-pages.ts
+async function fetchFound(calls, values, options, unsent) {
+  const query = { type: "find", ...wireOptions(options), ...unsent };
+  const { entries, cursor, index } = await calls.query(query, options, "found");
+  return { entries: storedEntries(PAGE.fill(entries), values, options.keysOnly === true), cursor, index };
+}
+async function* loopPages(fetch, options) {
+  let { limit: left = Number.MAX_SAFE_INTEGER, after, offset } = options;
+  for (let size = LOOP_ENTRIES_MIN;; size = Math.min(2 * size, LOOP_ENTRIES_MAX)) {
+    const { entries, cursor } = await fetch({ ...options, limit: Math.min(left, size), after, offset }, true);
+    yield entries;
+    left -= entries.length;
+    if (cursor === null || left <= 0)
+      return;
+    after = cursor;
+    offset = undefined;
+  }
+}
+function withoutIndex(where) {
+  return { $not: { $not: where } };
+}
+var LOOP_ENTRIES_MIN = 128, LOOP_ENTRIES_MAX = 2048, PAGE;
+var init_found_pages = __esm(() => {
+  init_page_buffer();
+  init_query_json();
+  init_stored_page();
+  PAGE = new PageBuffer;
 });
 
 // src/client/read-many.ts
@@ -7075,13 +7412,696 @@ var init_ranges = __esm(() => {
   init_result_json();
 });
 
-// src/client/find/queries.ts
-async function fetchFound(calls, options) {
-  const call = plainCall("read", { type: "find", bucket: calls.bucket, ...wireOptions(options) });
-  const { entries, cursor, index } = await calls.caller.perform(call, options, ["found"]);
-  return { entries: entries.map((entry) => ({ ...entry, key: entry.key.slice() })), cursor, index };
+// src/client/stopped-midway.ts
+function stoppedMidway(cause, retryIfSafe) {
+  if (!(cause instanceof EnvelopeError))
+    return cause;
+  const message = cause.message.replace(NOTHING_DONE, "the earlier changes stay");
+  return errorOf(cause.code, message, cause.retry === "safe" ? retryIfSafe : cause.retry, cause.cause);
 }
-async function nearest(calls, values, field, vector, options) {
+var NOTHING_DONE;
+var init_stopped_midway = __esm(() => {
+  init_errors2();
+  NOTHING_DONE = /(?<=[;,] )(?:nothing was \w+|it was not executed)/g;
+});
+
+// src/client/while-locked.ts
+function whileLocked(database, bucket, key, options, work) {
+  const isTooLong = (options.timeoutMs ?? 0) > TRANSACTION_MS_MAX;
+  return database.transaction(async (tx) => {
+    await tx.lock([key], { bucket });
+    return work(tx.bucket(bucket, { codec: bytes }));
+  }, isTooLong ? { ...options, timeoutMs: TRANSACTION_MS_MAX } : options);
+}
+var init_while_locked = __esm(() => {
+  init_binary_format();
+  init_codec();
+});
+
+// src/client/date-places.ts
+function mayContainDate(bytes) {
+  for (let at = bytes.indexOf(LETTER_Z, 13);at >= 0; at = bytes.indexOf(LETTER_Z, at + 1))
+    if (bytes[at - 4] === DOT && bytes[at - 7] === COLON && bytes[at - 13] === LETTER_T)
+      return true;
+  return false;
+}
+function placesIn(value) {
+  const seen = new Set;
+  const visit = (part, outer, name, field, depth) => {
+    if (typeof part === "string")
+      return candidateOf(part, { outer, name, depth, field });
+    if (depth >= DEPTH_MAX2 || !isJsonContainer(part) || seen.has(part))
+      return null;
+    seen.add(part);
+    const place = { outer, name, depth, inner: new Map, below: [] };
+    for (const [key, item] of Object.entries(part)) {
+      const found = visit(item, place, key, Array.isArray(part) ? field : `${field}\x00${key}`, depth + 1);
+      if (found !== null)
+        place.inner.set(key, found);
+    }
+    return place.inner.size === 0 ? null : place;
+  };
+  return visit(value, null, "", "", 0);
+}
+function candidateOf(text, where) {
+  const date = JSON_DATE.test(text) ? new Date(text) : null;
+  if (date?.toJSON() !== text)
+    return null;
+  const candidate = { ...where, inner: null, below: [], text, date };
+  for (let place = candidate;place !== null; place = place.outer)
+    place.below.push(candidate);
+  return candidate;
+}
+function isJsonContainer(part) {
+  return Array.isArray(part) || isObject(part) && Object.getPrototypeOf(part) === Object.prototype;
+}
+function isObject(part) {
+  return typeof part === "object" && part !== null;
+}
+function replaced(part, { below, inner }, standIn) {
+  if (inner === null)
+    return standIn(below[0]);
+  const copy = shallowCopy(part);
+  for (const [name, place] of inner)
+    copy[name] = replaced(copy[name], place, standIn);
+  return copy;
+}
+function replacedOnRead(part, place, standIn, read = "") {
+  if (place.inner === null)
+    return standIn(place.below[0], read);
+  const copy = shallowCopy(part);
+  for (const [name, inner] of place.inner) {
+    const item = copy[name];
+    let count = 0;
+    Object.defineProperty(copy, name, {
+      get: () => replacedOnRead(item, inner, standIn, `${read} ${count++}`),
+      set: (value) => Object.defineProperty(copy, name, { value, writable: true })
+    });
+  }
+  return copy;
+}
+function shallowCopy(part) {
+  return Array.isArray(part) ? part.slice() : { ...part };
+}
+function partAt(output, { outer, name }) {
+  if (outer === null)
+    return output;
+  const container = partAt(output, outer);
+  return isObject(container) ? container[name] : undefined;
+}
+function nearest(place, isWanted) {
+  return place === null || isWanted(place) ? place : nearest(place.outer, isWanted);
+}
+function placesAround(places, found = new Set) {
+  for (const start of places)
+    for (let place = start;place !== null && !found.has(place); place = place.outer)
+      found.add(place);
+  return found;
+}
+function countParts(output) {
+  const counts = new Map;
+  for (const parts = [output];parts.length > 0; ) {
+    const part = parts.pop();
+    if (typeof part !== "string" && !isObject(part))
+      continue;
+    const count = counts.get(part) ?? 0;
+    counts.set(part, count + 1);
+    if (count > 0 || typeof part === "string" || ArrayBuffer.isView(part))
+      continue;
+    for (const item of part instanceof Map || part instanceof Set ? part : Object.values(part))
+      parts.push(item);
+  }
+  return counts;
+}
+var JSON_DATE, LETTER_T, COLON, DOT, LETTER_Z, DEPTH_MAX2 = 100;
+var init_date_places = __esm(() => {
+  JSON_DATE = /^(?:\d{4}|[+-]\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
+  [LETTER_T, COLON, DOT, LETTER_Z] = Array.from("T:.Z", (letter) => letter.charCodeAt(0));
+});
+
+// src/client/stored-dates.ts
+import { isDeepStrictEqual } from "node:util";
+function verdictWithDates(schema, value, mayHaveDates = true) {
+  const first = attempt(schema, value);
+  if (!mayHaveDates && !("then" in first) && first.issues === undefined)
+    return first;
+  return resultOf(experimentsOn(schema, value, first, mayHaveDates));
+}
+function verdictOf(schema, value) {
+  return schema["~standard"].validate(value) ?? { value };
+}
+function stepsOf({ path }) {
+  return Array.from(path ?? [], (step) => String(typeof step === "object" ? step.key : step));
+}
+
+class Thrown {
+  issues = [{ message: "" }];
+  cause;
+  constructor(cause) {
+    this.cause = cause;
+  }
+}
+function attempt(schema, value) {
+  try {
+    const verdict = verdictOf(schema, value);
+    return "then" in verdict ? Promise.resolve(verdict).catch((cause) => new Thrown(cause)) : verdict;
+  } catch (cause) {
+    return new Thrown(cause);
+  }
+}
+function resultOf(experiments, last) {
+  for (let step = experiments.next(last);; step = experiments.next(step.value)) {
+    if ("then" in step.value)
+      return step.value.then((settled) => resultOf(experiments, settled));
+    if (step.done !== true)
+      continue;
+    if (step.value instanceof Thrown)
+      throw step.value.cause;
+    return step.value;
+  }
+}
+function* experimentsOn(schema, value, first, mayHaveDates) {
+  const stored = yield first;
+  if (stored instanceof Thrown && !(stored.cause instanceof TypeError))
+    return stored;
+  const root = mayHaveDates || stored.issues !== undefined ? placesIn(value) : null;
+  if (root === null || stored.issues === undefined && root.below.every((one) => isInPlace(stored.value, one)))
+    return stored;
+  return yield* new DateSearch(schema, value, root, stored, "then" in first).run();
+}
+function isInPlace(output, one) {
+  const part = partAt(output, one);
+  return part === one.text || part instanceof Date && part.getTime() === one.date.getTime();
+}
+
+class DateSearch {
+  #schema;
+  #value;
+  #root;
+  #stored;
+  #isAsynchronous;
+  #examined = new Set;
+  #open = new Set;
+  #refused = new Set;
+  #followed = null;
+  #dated = new Set;
+  #outcome;
+  constructor(schema, value, root, stored, isAsynchronous) {
+    this.#schema = schema;
+    this.#value = value;
+    this.#root = root;
+    this.#stored = stored;
+    this.#isAsynchronous = isAsynchronous;
+    this.#outcome = stored;
+  }
+  *run() {
+    yield* this.#watch();
+    const outcome = yield* this.#decide(this.#examined);
+    if (outcome.issues === undefined || this.#examined.size === this.#root.below.length)
+      return outcome;
+    const wider = yield* this.#decide(this.#root.below);
+    return wider.issues === undefined ? wider : outcome;
+  }
+  *#decide(candidates) {
+    for (this.#open = new Set(candidates);; ) {
+      yield* this.#choose();
+      if (this.#outcome.issues !== undefined || this.#dated.size === 0)
+        return this.#outcome;
+      yield* this.#keepStrings();
+      const tolerated = yield* this.#tolerated();
+      if (tolerated.length === 0)
+        return this.#outcome;
+      for (const one of tolerated)
+        this.#open.delete(one);
+    }
+  }
+  *#watch() {
+    const watched = new Map(this.#root.below.map((one) => [one, watchedDate(one, () => this.#examined.add(one))]));
+    for (let size = 0;size !== watched.size && this.#examined.size < watched.size; ) {
+      size = watched.size;
+      const outcome = this.#attempt((one) => watched.get(one) ?? one.text);
+      if ("then" in outcome && !this.#isAsynchronous)
+        return;
+      for (const { inner, below } of this.#placesOf((yield outcome).issues ?? []))
+        if (inner === null && !this.#examined.has(below[0]))
+          watched.delete(below[0]);
+    }
+  }
+  *#follow() {
+    const asked = new Map(this.#root.below.map((one) => [one, new Set]));
+    const dates = new Set;
+    const noting = (one, read) => this.#examined.has(one) ? watchedDate(one, () => asked.get(one).add(read)) : one.text;
+    const answering = (one, read) => {
+      if (asked.get(one).has(read))
+        dates.add(one);
+      else
+        dates.delete(one);
+      return dates.has(one) ? one.date : one.text;
+    };
+    let last = this.#stored;
+    this.#followed = { dates: this.#examined, isDropped: () => false };
+    for (const standIn of [noting, answering]) {
+      const outcome = attempt(this.#schema, replacedOnRead(this.#value, this.#root, standIn));
+      if ("then" in outcome && !this.#isAsynchronous)
+        return;
+      last = yield outcome;
+    }
+    const isDropped = (one) => last.issues === undefined && partAt(last.value, one) === undefined;
+    this.#followed = { dates: new Set(dates), isDropped };
+  }
+  *#choose() {
+    const choices = new Map;
+    const advance = (place) => {
+      if (!choices.has(place))
+        choices.set(place, this.#choicesAt(place));
+      return choices.get(place).next().done !== true;
+    };
+    let best = { rank: Number.POSITIVE_INFINITY, outcome: this.#stored, dated: new Set };
+    this.#dated = new Set;
+    for (let outcome = this.#stored;; outcome = yield this.#attempt()) {
+      const troubled = outcome.issues === undefined ? this.#lostIn(outcome.value) : this.#refusedIn(outcome.issues);
+      const rank = this.#rankOf(outcome, troubled.length);
+      if (rank < best.rank)
+        best = { rank, outcome, dated: new Set(this.#dated) };
+      const isLarge = choices.size > 0 && troubled.length > 0 && this.#examined.size > COMBINED_MAX;
+      if (isLarge && this.#followed === null)
+        yield* this.#follow();
+      if (changeInnermost(troubled, advance))
+        continue;
+      const around = placesAround(outcome.issues === undefined ? troubled : this.#placesOf(outcome.issues, true));
+      const sizeMax = best.outcome.issues === undefined ? Number.POSITIVE_INFINITY : AROUND_REFUSAL_MAX;
+      const small = [...around].filter(({ below }) => below.length <= sizeMax);
+      if (!changeInnermost(small, advance))
+        break;
+    }
+    this.#dated = best.dated;
+    this.#outcome = best.outcome;
+  }
+  *#choicesAt({ below }) {
+    const open = below.filter((one) => this.#open.has(one));
+    if (open.length === 0)
+      return;
+    const found = open.filter((one) => !this.#dated.has(one));
+    const fields = fieldsOf2(open);
+    const singles = fields.length < open.length && open.length <= SINGLES_MAX ? open.map((one) => [one]) : [];
+    const choose = (strings) => {
+      for (const one of open)
+        this.#dated.add(one);
+      for (const one of strings)
+        this.#dated.delete(one);
+    };
+    yield choose([]);
+    const followed = this.#followed;
+    if (followed !== null)
+      yield choose(open.filter((one) => !followed.dates.has(one)));
+    const isSettled = followed !== null && open.every(followed.isDropped);
+    const others = isSettled ? [] : [...combinationsOf(fields), ...combinationsOf(singles)];
+    for (const strings of [...others, [found]])
+      yield choose(strings.flat());
+  }
+  #rankOf(outcome, lostCount) {
+    const count = this.#root.below.length + 1;
+    const tie = (count - 1 - this.#dated.size) / count;
+    if (outcome.issues === undefined)
+      return lostCount + tie - count;
+    if (outcome instanceof Thrown)
+      return outcome === this.#stored ? 0 : Number.MAX_VALUE;
+    return outcome.issues.length + tie;
+  }
+  #refusedIn(issues) {
+    const places = this.#placesOf(issues);
+    for (const { below } of places)
+      if (below.length === 1 && !this.#dated.has(below[0]))
+        this.#refused.add(below[0]);
+    return places;
+  }
+  #lostIn(output) {
+    const isThere = (one) => this.#dated.has(one) ? this.#refused.has(one) || partAt(output, one) !== undefined : isInPlace(output, one);
+    const absent = this.#root.below.filter((one) => !isThere(one));
+    if (!absent.some((one) => this.#open.has(one)))
+      return [];
+    const counts = countParts(output);
+    const take = (part) => counts.set(part, (counts.get(part) ?? 0) - 1).get(part) >= 0;
+    for (const one of this.#root.below)
+      if (partAt(output, one) === one.text)
+        take(one.text);
+    for (const one of absent)
+      if (!this.#open.has(one))
+        take(one.text);
+    return absent.filter((one) => this.#open.has(one) && !take(this.#dated.has(one) ? one.date : one.text));
+  }
+  *#keepStrings() {
+    for (const group of groupsOf([...this.#dated].filter((one) => !this.#refused.has(one)))) {
+      const { value } = this.#outcome;
+      const lost = new Set(this.#lostIn(value));
+      const dated = this.#dated;
+      for (let tried = new Set(group.filter((one) => dated.has(one)));tried.size > 0; this.#dated = dated) {
+        this.#dated = new Set([...dated].filter((one) => !tried.has(one)));
+        const outcome = yield this.#attempt();
+        const troubled = outcome.issues === undefined ? this.#lostIn(outcome.value).filter((one) => tried.has(one) || !lost.has(one)) : this.#placesOf(outcome.issues, true);
+        if (troubled.length === 0) {
+          this.#outcome = outcome;
+          break;
+        }
+        tried = without(tried, troubled);
+      }
+    }
+  }
+  *#tolerated() {
+    const { value } = this.#outcome;
+    const parts = countParts(value);
+    const doubtful = [...this.#dated].filter((one) => !this.#examined.has(one) || !parts.has(one.date));
+    const asked = new Set;
+    for (const group of groupsOf(doubtful)) {
+      for (let tried = new Set(group.filter((one) => !asked.has(one)));tried.size > 0; ) {
+        const outcome = yield this.#attempt((one) => tried.has(one) ? new LookAlike(one.date) : this.#chosen(one));
+        const troubled = outcome.issues === undefined ? differing(tried, value, outcome.value) : this.#placesOf(outcome.issues, true);
+        if (troubled.length === 0)
+          return [...tried];
+        if (outcome.issues !== undefined)
+          for (const place of this.#placesOf(outcome.issues))
+            asked.add(place);
+        tried = without(tried, troubled);
+      }
+    }
+    return [];
+  }
+  #attempt(standIn = (one) => this.#chosen(one)) {
+    return attempt(this.#schema, replaced(this.#value, this.#root, standIn));
+  }
+  #chosen(one) {
+    return this.#dated.has(one) ? one.date : one.text;
+  }
+  #placesOf(issues, orAround = false) {
+    const places = new Set;
+    for (const issue of issues) {
+      const way = [this.#root];
+      for (const step of stepsOf(issue))
+        way.push(way.at(-1)?.inner?.get(step));
+      if (orAround || way.at(-1) !== undefined)
+        places.add(way.findLast((place) => place !== undefined));
+    }
+    return [...places];
+  }
+}
+function watchedDate(one, note) {
+  const prototype = new Proxy(Object.create(Date.prototype), {
+    getPrototypeOf: () => {
+      note();
+      return Date.prototype;
+    },
+    get: (target, key) => {
+      if (key === Symbol.toStringTag || Object.hasOwn(Date.prototype, key) && !CONVERSIONS.includes(key))
+        note();
+      return target[key];
+    }
+  });
+  return Object.setPrototypeOf(new Date(one.date), prototype);
+}
+function differing(tried, before, after) {
+  const converted = [...tried].filter((one) => !(partAt(after, one) instanceof LookAlike));
+  const changed = converted.filter((one) => !isDeepStrictEqual(partAt(before, one), partAt(after, one)));
+  return changed.length > 0 || converted.length < tried.size || isDeepStrictEqual(before, after) ? changed : converted;
+}
+function changeInnermost(places, change) {
+  const changed = new Set;
+  for (const place of places.toSorted((a, b) => b.depth - a.depth))
+    if (!changed.has(place) && change(place))
+      placesAround([place], changed);
+  return changed.size > 0;
+}
+function without(tried, troubled) {
+  const rest = new Set(tried);
+  const withTried = placesAround(tried);
+  for (const place of new Set(troubled.map((start) => nearest(start, (outer) => withTried.has(outer)))))
+    for (const one of place.below)
+      rest.delete(one);
+  return rest;
+}
+function fieldsOf2(candidates) {
+  const fields = new Map;
+  for (const one of candidates)
+    fields.get(one.field)?.push(one) ?? fields.set(one.field, [one]);
+  return [...fields.values()];
+}
+function groupsOf(candidates) {
+  const parts = candidates.length <= SINGLES_MAX ? candidates.map((one) => [one]) : fieldsOf2(candidates);
+  return [candidates, ...parts.length > 1 ? parts.slice(0, FIELDS_MAX2) : []];
+}
+function combinationsOf(items) {
+  const found = [[]];
+  for (const shorter of found)
+    for (let next = (shorter.at(-1) ?? -1) + 1;next < items.length && found.length < COMBINATIONS_MAX; next++)
+      found.push([...shorter, next]);
+  return found.slice(1).map((places) => places.map((place) => items[place]));
+}
+var COMBINED_MAX = 10, COMBINATIONS_MAX, AROUND_REFUSAL_MAX = 6, SINGLES_MAX = 16, FIELDS_MAX2 = 64, CONVERSIONS, LookAlike;
+var init_stored_dates = __esm(() => {
+  init_date_places();
+  COMBINATIONS_MAX = 2 ** COMBINED_MAX;
+  CONVERSIONS = ["constructor", "toString", "valueOf", "toJSON", Symbol.toPrimitive];
+  LookAlike = class LookAlike {
+    #date;
+    constructor(date) {
+      this.#date = date;
+    }
+    [Symbol.toPrimitive](hint) {
+      return this.#date[Symbol.toPrimitive](hint);
+    }
+    toJSON() {
+      return this.#date.toJSON();
+    }
+  };
+});
+
+// src/client/values.ts
+class Values {
+  #codec;
+  #schema;
+  #hasTuples;
+  #allocates;
+  #isSynchronous = null;
+  constructor(options) {
+    checkOptions("bucket", options);
+    const codec = options.codec ?? json();
+    if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
+      throw new InvalidArgumentError("a codec has the functions encode and decode");
+    }
+    if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
+      throw new InvalidArgumentError("the schema does not follow Standard Schema");
+    }
+    if (options.keys !== undefined && options.keys !== "tuple")
+      throw new InvalidArgumentError('keys is "tuple" or absent');
+    this.#hasTuples = options.keys === "tuple";
+    this.#codec = codec;
+    this.#allocates = ALLOCATING_ENCODERS.has(codec.encode);
+    this.#schema = options.schema ?? null;
+  }
+  get codecName() {
+    return this.#codec.name;
+  }
+  get isPlainJson() {
+    return this.#codec.decode === decodeJson && this.#schema === null && !this.#hasTuples;
+  }
+  get hasSchema() {
+    return this.#schema !== null;
+  }
+  get mayBeAsynchronous() {
+    return this.#schema !== null;
+  }
+  encode(value) {
+    if (this.#schema === null)
+      return this.encodeUnchecked(value);
+    const valid = this.#validatedForWrite(this.#schema, value);
+    return valid instanceof Promise ? valid.then((output) => this.encodeUnchecked(output)) : this.encodeUnchecked(valid);
+  }
+  encodeUnchecked(value) {
+    const encoded = this.#codec.encode(value);
+    return this.#allocates ? encoded : new Uint8Array(checkedBytes(encoded));
+  }
+  encodeBorrowed(value) {
+    const isRaw = this.#codec.encode === checkedBytes && this.#schema === null;
+    return isRaw ? plainBytes(checkedBytes(value)) : this.encode(value);
+  }
+  #validatedForWrite(schema, value) {
+    const isCopied = this.#isSynchronous !== true;
+    const valid = outputOf(verdictOf(schema, isCopied ? captured(value) : value), WRITTEN);
+    this.#isSynchronous = this.#isSynchronous !== false && !(valid instanceof Promise);
+    if (isCopied || !(valid instanceof Promise))
+      return valid;
+    valid.catch(() => {
+      return;
+    });
+    return this.#validatedForWrite(schema, value);
+  }
+  keyOf(key) {
+    return this.#hasTuples ? jsonItems(decodeTuple(key)) : keyText(key);
+  }
+  decode(stored, key, isOwned = false) {
+    try {
+      const value = isOwned && this.#codec === bytes ? stored : this.#codec.decode(stored);
+      if (this.#schema === null)
+        return value;
+      const mayHaveDates = !this.#allocates || mayContainDate(stored);
+      const valid = outputOf(verdictWithDates(this.#schema, value, mayHaveDates), STORED);
+      return valid instanceof Promise ? valid.catch((cause) => Promise.reject(withKey(cause, key))) : valid;
+    } catch (cause) {
+      throw withKey(cause, key);
+    }
+  }
+  decodeUnchecked(stored, key) {
+    try {
+      return this.#codec.decode(stored);
+    } catch (cause) {
+      throw withKey(cause, key);
+    }
+  }
+  async encodeMigrated(value) {
+    const schema = this.#schema;
+    return this.encodeUnchecked(schema === null ? value : await outputOf(verdictWithDates(schema, value), WRITTEN));
+  }
+  decodeSync(owned, key) {
+    const value = this.decode(owned, key, true);
+    if (!(value instanceof Promise))
+      return value;
+    value.catch(() => {
+      return;
+    });
+    throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
+  }
+}
+function withKey(cause, key, reword = (message) => message) {
+  const isUsable = cause instanceof Error && Object.isExtensible(cause);
+  const error = isUsable ? cause : new InvalidArgumentError(String(cause), undefined, cause);
+  const copy = keyBytes(key);
+  FIRST_MESSAGES.set(error, FIRST_MESSAGES.get(error) ?? error.message);
+  const message = `${reword(String(FIRST_MESSAGES.get(error)))} (key ${quotedKey(copy)})`;
+  const stack = error.stack?.replace(error.message, () => message);
+  for (const [name, value] of Object.entries({ message, stack, key: keyText(copy), keyBytes: copy }))
+    Reflect.defineProperty(error, name, { value, configurable: true, writable: true });
+  return error;
+}
+function outputOf(verdict, use) {
+  if ("then" in verdict)
+    return Promise.resolve(verdict).then((settled) => outputOf(settled, use));
+  if (verdict.issues === undefined)
+    return verdict.value;
+  const shown = verdict.issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join("; ");
+  throw new SchemaError(`${use.what} does not fit the schema: ${shown}${use.remedy}`, verdict.issues);
+}
+function issueText(issue) {
+  const steps = stepsOf(issue);
+  return steps.length === 0 ? issue.message : `${steps.join(".")}: ${issue.message}`;
+}
+var ISSUES_SHOWN_MAX = 3, WRITTEN, STORED, FIRST_MESSAGES;
+var init_values = __esm(() => {
+  init_bytes();
+  init_shown_bytes();
+  init_captured();
+  init_codec();
+  init_date_places();
+  init_errors2();
+  init_keys();
+  init_known_options();
+  init_result_json();
+  init_stored_dates();
+  WRITTEN = { what: "the value to be written", remedy: "" };
+  STORED = {
+    what: "the stored value",
+    remedy: ". A schema also checks reads, so it must accept its own stored output: coerce the field, use the codec `structured`, or `migrate` older values"
+  };
+  FIRST_MESSAGES = new WeakMap;
+});
+
+// src/client/find/delete-found.ts
+async function deleteFound(target, given, fetch) {
+  const options = { ...given, ...picked(given, NARROWING_OPTIONS2) };
+  const { calls } = target;
+  const { isInTransaction } = calls;
+  const keysOnly = isInTransaction || options.keysOnly === true && options.index !== undefined;
+  const remove = async (entry) => {
+    const key = keyOf(entry);
+    if (isInTransaction)
+      return deleteIf(calls, key, { kind: "always" }, options);
+    if (!keysOnly && await deleteIf(calls, key, { kind: "value", value: entry.value }, options))
+      return true;
+    return deleteIfMatching(target, key, options);
+  };
+  const fetchPage = isInTransaction ? fetch : (page) => fetchFound(calls, STORED2, page);
+  let count = 0;
+  let isInDoubt = false;
+  try {
+    for await (const entries of loopPages(fetchPage, { ...options, keysOnly }))
+      await inParallel(entries, async (entry) => {
+        try {
+          if (await remove(entry))
+            count += 1;
+        } catch (cause) {
+          isInDoubt ||= cause instanceof EnvelopeError && cause.retry === "unknown";
+          throw cause;
+        }
+      });
+  } catch (cause) {
+    throw !isInTransaction && (count > 0 || isInDoubt) ? stoppedMidway(cause, "unknown") : cause;
+  }
+  return count;
+}
+async function deleteIfMatching({ calls, database }, key, options) {
+  for (let attempt = 0;attempt < UNLOCKED_ATTEMPTS; attempt++) {
+    const operation = { type: "metadata", key, versioned: true };
+    const seen = await calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
+    if (seen.type === "absent" || !await isFound2(calls, key, options))
+      return false;
+    if (await deleteIf(calls, key, { kind: "version", version: seen.version }, options))
+      return true;
+  }
+  assert(database !== null, "only a bucket of a transaction or of the past has no database");
+  return whileLocked(database, calls.bucket, key, picked(options, CALL_OPTIONS), async (bucket) => {
+    return await bucket.has(key) && await isFound2(calls, key, options) && bucket.delete(key);
+  });
+}
+async function isFound2(calls, key, query) {
+  const { where = {}, orderBy, includeMissing, index } = query;
+  const ordered = orderBy === undefined || includeMissing === true ? [] : [{ [orderBy]: { exists: true } }];
+  const walk = { where: withoutIndex({ $and: [where, ...ordered] }), prefix: key, index, scan: true };
+  const options = { ...picked(query, CALL_OPTIONS), ...walk, keysOnly: true, limit: 1 };
+  const [first] = (await fetchFound(calls, STORED2, options)).entries;
+  return first !== undefined && equalBytes(keyOf(first), key);
+}
+async function deleteIf(calls, key, condition, options) {
+  try {
+    return (await calls.write({ type: "delete", key, condition, returnOld: false }, options, "flag")).value;
+  } catch (cause) {
+    const isChanged = cause instanceof EnvelopeError && (cause.code === "CONFLICT" || cause.code === "WRONGTYPE");
+    if (isChanged && condition.kind !== "always")
+      return false;
+    throw cause;
+  }
+}
+function picked(options, names) {
+  return Object.fromEntries(names.filter((name) => hasOption(options, name)).map((name) => [name, options[name]]));
+}
+function keyOf(entry) {
+  return "keyBytes" in entry ? entry.keyBytes : entry.key;
+}
+var STORED2, CALL_OPTIONS, NARROWING_OPTIONS2, UNLOCKED_ATTEMPTS = 2;
+var init_delete_found = __esm(() => {
+  init_assert();
+  init_bytes();
+  init_errors();
+  init_captured();
+  init_codec();
+  init_stopped_midway();
+  init_while_locked();
+  init_values();
+  init_found_pages();
+  STORED2 = new Values({ codec: bytes });
+  CALL_OPTIONS = ["timeoutMs", "signal", "traceparent"];
+  NARROWING_OPTIONS2 = ["where", "prefix", "index", "orderBy", "reverse", "limit", "offset", "after"];
+});
+
+// src/client/find/queries.ts
+async function nearest2(calls, values, field, vector, options) {
   calls.requirePresent();
   const isList = Array.isArray(vector) ? vector.every((one) => typeof one === "number") : ArrayBuffer.isView(vector);
   if (!isList)
@@ -7094,12 +8114,14 @@ async function nearest(calls, values, field, vector, options) {
   return neighbours;
 }
 function entryOf(values, entry, options) {
+  if ("keyBytes" in entry)
+    return entry;
   if (options.keysOnly === true)
     return keyEntry(values, entry);
   const value = values.decode(entry.value, entry.key, entry.isOwned);
   return value instanceof Promise ? value.then((valid) => valueEntry(values, entry, valid)) : valueEntry(values, entry, value);
 }
-var LOOP_ENTRIES_MIN = 128, LOOP_ENTRIES_MAX = 2048, BucketQuery;
+var BucketQuery;
 var init_queries = __esm(() => {
   init_find_request_format();
   init_codec();
@@ -7107,6 +8129,8 @@ var init_queries = __esm(() => {
   init_ranges();
   init_caller_frames();
   init_retrying_caller();
+  init_delete_found();
+  init_found_pages();
   init_query_json();
   init_result_json();
   BucketQuery = class BucketQuery {
@@ -7115,12 +8139,14 @@ var init_queries = __esm(() => {
     #values;
     #options;
     #fetch;
+    #database;
     #first = null;
-    constructor(calls, values, options, fetch) {
+    constructor(calls, values, options, fetch, database) {
       this.#calls = calls;
       this.#values = values;
       this.#options = options;
       this.#fetch = fetch;
+      this.#database = database;
     }
     then(fulfilled, rejected) {
       this.#first ??= this.#page();
@@ -7136,39 +8162,34 @@ var init_queries = __esm(() => {
       const origin = callOrigin();
       try {
         const options = this.#checked();
-        let { limit: left = Number.MAX_SAFE_INTEGER, after } = options;
-        for (let size = LOOP_ENTRIES_MIN;; size = Math.min(2 * size, LOOP_ENTRIES_MAX)) {
-          const { entries, cursor } = await this.#fetch({ ...options, limit: Math.min(left, size), after });
+        for await (const entries of loopPages(this.#fetch, options))
           for (const entry of entries)
             yield entryOf(this.#values, entry, options);
-          left -= entries.length;
-          if (cursor === null || left <= 0)
-            return;
-          after = cursor;
-        }
       } catch (cause) {
         throw withFrames(cause, origin);
       }
     }
     async count() {
-      const options = { ...this.#checked(), limit: undefined, after: undefined };
-      const call = plainCall("read", { type: "countFound", bucket: this.#calls.bucket, ...wireOptions(options) });
-      return (await this.#calls.caller.perform(call, options, ["counted"])).count;
+      const options = { ...this.#checked(), limit: undefined, offset: undefined, after: undefined };
+      return (await this.#calls.query({ type: "countFound", ...wireOptions(options) }, options, "counted")).count;
     }
     async countBy(field) {
-      const options = { ...this.#checked(), limit: undefined, after: undefined };
-      const query = { bucket: this.#calls.bucket, field: checkedText(field), ...wireOptions(options) };
-      const call = plainCall("read", { type: "countFoundBy", ...query });
+      const options = { ...this.#checked(), limit: undefined, offset: undefined, after: undefined };
+      const query = { type: "countFoundBy", field: checkedText(field), ...wireOptions(options) };
       const counts = new Map;
-      for (const { value: json, count } of (await this.#calls.caller.perform(call, options, ["grouped"])).groups) {
+      for (const { value: json, count } of (await this.#calls.query(query, options, "grouped")).groups) {
         const value = /^-?\d+$/.test(json) && !Number.isSafeInteger(Number(json)) ? BigInt(json) : JSON.parse(json);
         counts.set(value, (counts.get(value) ?? 0) + count);
       }
       return jsonCounts(counts);
     }
+    async delete() {
+      const target = { calls: this.#calls, database: this.#database };
+      return this.#calls.whole(this.#checked(), (options) => deleteFound(target, options, this.#fetch));
+    }
     async#page() {
       const options = this.#checked();
-      const { entries: stored, cursor, index } = await this.#fetch(options);
+      const { entries: stored, cursor, index } = await this.#fetch(options, false);
       const entries = [];
       for (const one of stored) {
         const entry = entryOf(this.#values, one, options);
@@ -7177,7 +8198,8 @@ var init_queries = __esm(() => {
       return { entries, cursor, index };
     }
     #checked() {
-      this.#calls.requirePresent();
+      if (!this.#calls.isInTransaction)
+        this.#calls.requirePresent();
       const options = checkedObject(this.#options);
       return options.after === "" ? { ...options, after: null } : options;
     }
@@ -7188,7 +8210,9 @@ var init_queries = __esm(() => {
 class QueriedBucket {
   calls;
   values;
-  constructor(calls, values) {
+  database;
+  constructor(calls, values, database = null) {
+    this.database = database;
     this.calls = calls;
     this.values = values;
   }
@@ -7196,18 +8220,20 @@ class QueriedBucket {
     return new BucketIndexes(this.calls.caller, this.calls.bucket, this.values.codecName);
   }
   find(options) {
-    return new BucketQuery(this.calls, this.values, captured(options), (page) => this.foundPage(page));
+    const fetch = (page, mayBeShort) => this.foundPage(page, mayBeShort);
+    return new BucketQuery(this.calls, this.values, captured(options), fetch, this.database);
   }
-  foundPage(options) {
-    return fetchFound(this.calls, options);
+  foundPage(options, _mayBeShort) {
+    return fetchFound(this.calls, this.values, options);
   }
   nearest(field, vector, options = {}) {
-    return nearest(this.calls, this.values, field, vector, captured(options));
+    return nearest2(this.calls, this.values, field, vector, captured(options));
   }
 }
 var init_queried_bucket = __esm(() => {
   init_captured();
   init_bucket_indexes();
+  init_found_pages();
   init_queries();
 });
 
@@ -7615,7 +8641,7 @@ async function verifyInTurn(calls, key, options, takesNewOrigin) {
       while (losses >= LOSSES_MAX && advancing.has(bucket))
         await endOf(advancing.get(bucket), deadline);
       const after = heads.get(bucket);
-      const asked = attempt(calls, key, () => ({ ...options, timeoutMs: deadline.remainingMs }), after, takesNewOrigin);
+      const asked = attempt2(calls, key, () => ({ ...options, timeoutMs: deadline.remainingMs }), after, takesNewOrigin);
       if (!advancing.has(bucket))
         return await advance(calls, asked);
       const verified = await asked;
@@ -7644,7 +8670,7 @@ async function advance({ caller, bucket }, asked) {
     end();
   }
 }
-async function attempt(calls, key, options, last, takesNewOrigin) {
+async function attempt2(calls, key, options, last, takesNewOrigin) {
   const state = calls.caller.settings.trust;
   if (state.keys === null)
     throw new InvalidArgumentError("a verified read needs connect({ trust }), with the output of `envelopedb trust`");
@@ -7955,54 +8981,116 @@ var init_index_membership = __esm(() => {
 });
 
 // src/client/schemas/migrate.ts
-async function migrate(stored, values, change, options) {
+async function migrate(stored, values, change, options, database) {
   checkOptions("migrate", options);
   if (typeof change !== "function")
     throw new InvalidArgumentError("migrate needs a function that gives the new value");
-  const { prefix, after, onProgress, ...calling } = options;
+  const { where, prefix, after, onProgress, ...calling } = options;
   const unique = await uniqueIndexesOf(stored, calling);
-  let leftCount = 0;
-  const rewrite = async (key) => {
-    for (let attempt = 1;; attempt++) {
-      const seen = await stored.getVersioned(key, calling);
-      if (seen === undefined)
-        return false;
-      const value = await change(values.decodeUnchecked(seen.value.slice(), key), values.keyOf(key));
-      if (value === undefined)
-        return false;
-      const written = await values.encodeMigrated(value);
-      const encoded = values.codecName === "json" ? withDigitsOf(seen.value, written, key) : written;
-      if (equalBytes(encoded, seen.value))
-        return false;
-      try {
-        await stored.put(key, encoded, { ...calling, ifVersion: seen.version, keepTtl: true });
-        if (unique.some((index) => isIn(index, key, seen.value) && !isIn(index, key, encoded)))
-          leftCount += 1;
-        return true;
-      } catch (cause) {
-        if (!(cause instanceof EnvelopeError) || cause.code !== "CONFLICT" || attempt === ATTEMPTS_MAX)
-          throw cause;
-      }
-    }
+  const rewriter = async (key, read) => {
+    const old = where === undefined ? read : await valueIfMatching(stored, key, where, calling);
+    if (old === undefined)
+      return null;
+    const value = await change(values.decodeUnchecked(old.slice(), key), values.keyOf(key));
+    if (value === undefined)
+      return null;
+    const written = await values.encodeMigrated(value);
+    const next = values.codecName === "json" ? withDigitsOf(old, written) : written;
+    return equalBytes(next, old) ? null : { old, next };
   };
-  const range = { ...calling, ...prefix !== undefined && { prefix }, keysOnly: true, limit: PAGE_KEYS };
-  let progress = { scanned: 0, changed: 0, cursor: after ?? null };
-  do {
-    const { entries, cursor } = await stored.scanPage({ ...range, after: progress.cursor });
+  const range = { ...calling, ...prefix !== undefined && { prefix }, after: after ?? null };
+  let progress = { scanned: 0, changed: 0, cursor: null };
+  let leftCount = 0;
+  async function* pages() {
+    try {
+      yield* where === undefined ? allPages(stored, range) : matchingPages(stored, where, range);
+    } catch (cause) {
+      throw progress.changed > 0 ? stoppedMidway(cause, "safe") : cause;
+    }
+  }
+  for await (const { entries, cursor } of pages()) {
     let { changed } = progress;
-    const strings = entries.filter(({ keyType }) => keyType === undefined);
-    for (const outcome of await Promise.allSettled(strings.map(({ keyBytes }) => rewrite(keyBytes)))) {
+    const keys = entries.filter(({ keyType }) => keyType === undefined).map(({ keyBytes }) => keyBytes);
+    const outcomes = await Promise.allSettled(keys.map((key) => rewrite(stored, key, rewriter, calling, database)));
+    for (const [at, outcome] of outcomes.entries()) {
+      const key = keys[at];
       if (outcome.status === "rejected")
-        throw outcome.reason;
-      if (outcome.value)
-        changed += 1;
+        throw failureAt(key, outcome.reason);
+      if (outcome.value === null)
+        continue;
+      const { old, next } = outcome.value;
+      changed += 1;
+      if (unique.some((index) => isIn(index, key, old) && !isIn(index, key, next)))
+        leftCount += 1;
     }
     progress = { scanned: progress.scanned + entries.length, changed, cursor };
     if (unique.length > 0)
       progress = { ...progress, leftUniqueIndex: leftCount };
     await onProgress?.(progress);
-  } while (progress.cursor !== null);
+  }
   return progress;
+}
+async function* allPages(stored, range) {
+  let { after } = range;
+  do {
+    const page = await stored.scanPage({ ...range, after, keysOnly: true, limit: PAGE_KEYS });
+    yield page;
+    after = page.cursor;
+  } while (after !== null);
+}
+async function* matchingPages(stored, where, range) {
+  const done = range.after ? keyOfCursor(range.after, false) : null;
+  const query = { ...range, after: null, scan: true, keysOnly: true, limit: MATCHES_MAX };
+  let found = await stored.find({ ...query, where });
+  if (found.cursor !== null)
+    found = await stored.find({ ...query, where: withoutIndex(where) });
+  for (;; ) {
+    const left = found.entries.filter(({ keyBytes }) => done === null || compareBytes(keyBytes, done) > 0);
+    left.sort((a, b) => compareBytes(a.keyBytes, b.keyBytes));
+    while (left.length > (found.cursor === null ? PAGE_KEYS : 0)) {
+      const entries = left.splice(0, PAGE_KEYS);
+      yield { entries, cursor: cursorOf(entries.at(-1).keyBytes, false) };
+    }
+    if (found.cursor === null)
+      return yield { entries: left, cursor: null };
+    found = await stored.find({ ...query, where: withoutIndex(where), after: found.cursor });
+  }
+}
+async function valueIfMatching(stored, key, where, options) {
+  const [first] = (await stored.find({ ...options, where: withoutIndex(where), prefix: key, scan: true, limit: 1 })).entries;
+  return first !== undefined && equalBytes(first.keyBytes, key) ? first.value : undefined;
+}
+async function rewrite(stored, key, rewriter, options, database) {
+  for (let conflictCount = 1;; conflictCount++) {
+    const seen = await stored.getVersioned(key, options);
+    const step = seen === undefined ? null : await rewriter(key, seen.value);
+    try {
+      if (step !== null)
+        await stored.put(key, step.next, { ...options, ifVersion: seen.version, keepTtl: true });
+      return step;
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError) || cause.code !== "CONFLICT" || database === null)
+        throw cause;
+      if (conflictCount === CONFLICTS_MAX)
+        break;
+    }
+  }
+  return whileLocked(database, stored.name, key, options, async (locked) => {
+    const read = await locked.get(key);
+    const step = read === undefined ? null : await rewriter(key, read);
+    if (step !== null)
+      await locked.put(key, step.next, { keepTtl: true });
+    return step;
+  });
+}
+function failureAt(key, cause) {
+  if (!(cause instanceof Error) || !Object.isExtensible(cause))
+    return cause;
+  const own = Object.getOwnPropertyDescriptor(cause, "key");
+  const error = withKey(cause, key, (message) => message.replace(NOTHING_DONE, "this key is unchanged"));
+  if (own?.enumerable)
+    Reflect.defineProperty(error, "key", own);
+  return error;
 }
 async function uniqueIndexesOf(bucket, options) {
   try {
@@ -8013,7 +9101,7 @@ async function uniqueIndexesOf(bucket, options) {
     throw cause;
   }
 }
-function withDigitsOf(stored, written, key) {
+function withDigitsOf(stored, written) {
   const tokens = text(stored).match(STRING_OR_NUMBER) ?? [];
   const numbers = [...new Set(tokens)].filter((token) => !token.startsWith('"'));
   const rounded = (number) => JSON.stringify(Number(number));
@@ -8029,18 +9117,22 @@ function withDigitsOf(stored, written, key) {
       return token;
     if (others.length === 0)
       return source;
-    throw new InvalidArgumentError(`migrate would round ${source} and ${others[0]} to one number (key ${quotedKey(key)})`);
+    throw new InvalidArgumentError(`migrate would round ${source} and ${others[0]} to one number`);
   });
   return utf8(restored);
 }
-var PAGE_KEYS = 256, ATTEMPTS_MAX = 100, STRING_OR_NUMBER;
+var PAGE_KEYS = 256, MATCHES_MAX = 1e4, CONFLICTS_MAX = 5, STRING_OR_NUMBER;
 var init_migrate = __esm(() => {
   init_bytes();
   init_errors();
-  init_shown_bytes();
   init_errors2();
+  init_found_pages();
   init_index_membership();
   init_known_options();
+  init_ranges();
+  init_stopped_midway();
+  init_while_locked();
+  init_values();
   STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 });
 
@@ -8074,10 +9166,11 @@ var init_set_path = __esm(() => {
 });
 
 // src/client/update.ts
-async function update(bucket, caller, given, change, options) {
+async function update(bucket, { calls, values }, given, change, options) {
   checkOptions("update", options);
   if (typeof change !== "function")
     throw new InvalidArgumentError("update needs a function that gives the new value");
+  const { caller } = calls;
   if (caller.isClosed)
     throw caller.closedError();
   const key = keyBytes(given);
@@ -8101,12 +9194,14 @@ async function update(bucket, caller, given, change, options) {
     if (deadline.over !== null)
       throw deadlineError(deadline, false, null);
     for (let attempt = 0;; attempt++) {
-      const seen = await bucket.getVersioned(key, left());
+      const seen = await read(calls, values, key, left());
       const value = await change(seen?.value);
       if (deadline.over !== null)
         throw deadlineError(deadline, false, null);
       try {
         await bucket.put(key, value, { ...options, ...expiry, ...left(), ifVersion: seen?.version ?? null });
+        if (seen?.stripped)
+          warnOfErasure(calls, key, seen.stripped);
         return value;
       } catch (cause) {
         if (!(cause instanceof EnvelopeError) || cause.code !== "CONFLICT")
@@ -8123,262 +9218,33 @@ async function update(bucket, caller, given, change, options) {
       lastUpdates.delete(name);
   }
 }
-var PAUSE_DIVISOR = 10, LAST_UPDATES;
+async function read(calls, values, key, options) {
+  const operation = { type: "get", key, versioned: true };
+  const reply = await calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
+  if (reply.type === "absent")
+    return;
+  const stored = values.hasSchema ? values.decodeUnchecked(reply.value.slice(), key) : undefined;
+  const value = await values.decode(reply.value, key);
+  return { value, version: reply.version, stripped: strippedField(stored, value) };
+}
+function warnOfErasure({ caller, bucket }, key, path) {
+  const warned = WARNED_BUCKETS.get(caller) ?? new Set;
+  if (warned.has(bucket))
+    return;
+  WARNED_BUCKETS.set(caller, warned.add(bucket));
+  warn(`EnvelopeDB: update has erased the field $${path} of the key ${quotedKey(key)} in the bucket "${bucket}", because the schema leaves it out. To keep the fields that another version of the program writes, use a schema that keeps unknown fields, such as z.looseObject`);
+}
+var PAUSE_DIVISOR = 10, LAST_UPDATES, WARNED_BUCKETS;
 var init_update = __esm(() => {
   init_errors();
+  init_shown_bytes();
   init_errors2();
   init_keys();
   init_known_options();
+  init_lost_values();
   init_retry_policy();
   LAST_UPDATES = new WeakMap;
-});
-
-// src/client/stored-dates.ts
-function verdictWithDates(schema, value) {
-  const first = attempt2(schema, value);
-  return "then" in first || first.issues !== undefined ? new DateSearch(schema, value).after(first) : first;
-}
-function verdictOf(schema, value) {
-  return schema["~standard"].validate(value) ?? { value };
-}
-function stepsOf({ path }) {
-  return Array.from(path ?? [], (step) => String(typeof step === "object" ? step.key : step));
-}
-
-class Thrown {
-  issues = [{ message: "" }];
-  cause;
-  constructor(cause) {
-    this.cause = cause;
-  }
-}
-function attempt2(schema, value) {
-  try {
-    const verdict = verdictOf(schema, value);
-    return "then" in verdict ? Promise.resolve(verdict).catch((cause) => new Thrown(cause)) : verdict;
-  } catch (cause) {
-    return new Thrown(cause);
-  }
-}
-
-class DateSearch {
-  #schema;
-  #value;
-  #root;
-  #best = null;
-  #bestRank = Number.POSITIVE_INFINITY;
-  constructor(schema, value) {
-    this.#schema = schema;
-    this.#value = value;
-  }
-  after(first) {
-    for (let verdict = first;; verdict = attempt2(this.#schema, withDates(this.#value, this.#root))) {
-      if ("then" in verdict)
-        return verdict.then((settled) => this.after(settled));
-      if (verdict.issues === undefined)
-        return verdict;
-      const isFirst = this.#best === null;
-      if (isFirst && verdict instanceof Thrown && !(verdict.cause instanceof TypeError))
-        throw verdict.cause;
-      const rank = rankOf(verdict.issues, verdict instanceof Thrown, isFirst);
-      if (rank < this.#bestRank)
-        [this.#best, this.#bestRank] = [verdict, rank];
-      if (this.#root === undefined)
-        this.#root = placeOf(this.#value, "", 0, new Set);
-      if (this.#changeAt(verdict.issues))
-        continue;
-      if (this.#best instanceof Thrown)
-        throw this.#best.cause;
-      return this.#best;
-    }
-  }
-  #changeAt(issues) {
-    const placeAt = (issue) => stepsOf(issue).reduce((outer, step) => outer?.inner?.get(step), this.#root);
-    const flipped = new Set;
-    for (const place of new Set(issues.map(placeAt))) {
-      if (place == null)
-        continue;
-      const fields = [...new Set(place.below.map(({ field }) => field))];
-      const count = place.refusalCount++;
-      if (count >= Math.min(2 ** fields.length, TRIES_OF_PLACE_MAX))
-        continue;
-      const field = count === 0 ? null : fields[Math.log2(count & -count)];
-      for (const one of place.below)
-        if (field === null || one.field === field)
-          flipped.add(one);
-    }
-    for (const one of flipped)
-      one.isDate = !one.isDate;
-    return flipped.size > 0;
-  }
-}
-function rankOf(issues, isThrown, isFirst) {
-  if (isThrown)
-    return isFirst ? -1 : Number.POSITIVE_INFINITY;
-  return issues.length + (isFirst ? 0.5 : 0);
-}
-function placeOf(part, field, depth, seen) {
-  if (typeof part === "string") {
-    const date = JSON_DATE.test(part) ? new Date(part) : null;
-    if (date?.toJSON() !== part)
-      return null;
-    return { below: [{ field, ms: date.getTime(), isDate: false }], inner: null, refusalCount: 0 };
-  }
-  if (depth >= DEPTH_MAX2 || !isJsonContainer(part) || seen.has(part))
-    return null;
-  seen.add(part);
-  const inner = new Map;
-  for (const [name, item] of Object.entries(part)) {
-    const place = placeOf(item, Array.isArray(part) ? field : `${field}\x00${name}`, depth + 1, seen);
-    if (place !== null)
-      inner.set(name, place);
-  }
-  return inner.size === 0 ? null : { below: [...inner.values()].flatMap(({ below }) => below), inner, refusalCount: 0 };
-}
-function withDates(part, { below, inner }) {
-  if (inner === null)
-    return below[0].isDate ? new Date(below[0].ms) : part;
-  const copy = Array.isArray(part) ? part.slice() : { ...part };
-  for (const [name, place] of inner)
-    copy[name] = withDates(copy[name], place);
-  return copy;
-}
-function isJsonContainer(part) {
-  return Array.isArray(part) || typeof part === "object" && part !== null && Object.getPrototypeOf(part) === Object.prototype;
-}
-var JSON_DATE, TRIES_OF_PLACE_MAX = 64, DEPTH_MAX2 = 100;
-var init_stored_dates = __esm(() => {
-  JSON_DATE = /^(?:\d{4}|[+-]\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
-});
-
-// src/client/values.ts
-class Values {
-  #codec;
-  #schema;
-  #hasTuples;
-  #allocates;
-  #isSynchronous = null;
-  constructor(options) {
-    checkOptions("bucket", options);
-    const codec = options.codec ?? json();
-    if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
-      throw new InvalidArgumentError("a codec has the functions encode and decode");
-    }
-    if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
-      throw new InvalidArgumentError("the schema does not follow Standard Schema");
-    }
-    if (options.keys !== undefined && options.keys !== "tuple")
-      throw new InvalidArgumentError('keys is "tuple" or absent');
-    this.#hasTuples = options.keys === "tuple";
-    this.#codec = codec;
-    this.#allocates = ALLOCATING_ENCODERS.has(codec.encode);
-    this.#schema = options.schema ?? null;
-  }
-  get codecName() {
-    return this.#codec.name;
-  }
-  get mayBeAsynchronous() {
-    return this.#schema !== null;
-  }
-  encode(value) {
-    if (this.#schema === null)
-      return this.encodeUnchecked(value);
-    const valid = this.#validatedForWrite(this.#schema, value);
-    return valid instanceof Promise ? valid.then((output) => this.encodeUnchecked(output)) : this.encodeUnchecked(valid);
-  }
-  encodeUnchecked(value) {
-    const encoded = this.#codec.encode(value);
-    return this.#allocates ? encoded : new Uint8Array(checkedBytes(encoded));
-  }
-  encodeBorrowed(value) {
-    const isRaw = this.#codec.encode === checkedBytes && this.#schema === null;
-    return isRaw ? checkedBytes(value) : this.encode(value);
-  }
-  #validatedForWrite(schema, value) {
-    const isCopied = this.#isSynchronous !== true;
-    const valid = outputOf(verdictOf(schema, isCopied ? captured(value) : value), WRITTEN);
-    this.#isSynchronous = this.#isSynchronous !== false && !(valid instanceof Promise);
-    if (isCopied || !(valid instanceof Promise))
-      return valid;
-    valid.catch(() => {
-      return;
-    });
-    return this.#validatedForWrite(schema, value);
-  }
-  keyOf(key) {
-    return this.#hasTuples ? jsonItems(decodeTuple(key)) : keyText(key);
-  }
-  decode(stored, key, isOwned = false) {
-    try {
-      const value = isOwned && this.#codec === bytes ? stored : this.#codec.decode(stored);
-      if (this.#schema === null)
-        return value;
-      const valid = outputOf(verdictWithDates(this.#schema, value), STORED);
-      return valid instanceof Promise ? valid.catch((cause) => Promise.reject(withKey(cause, key))) : valid;
-    } catch (cause) {
-      throw withKey(cause, key);
-    }
-  }
-  decodeUnchecked(stored, key) {
-    try {
-      return this.#codec.decode(stored);
-    } catch (cause) {
-      throw withKey(cause, key);
-    }
-  }
-  async encodeMigrated(value) {
-    const schema = this.#schema;
-    return this.encodeUnchecked(schema === null ? value : await outputOf(verdictWithDates(schema, value), WRITTEN));
-  }
-  decodeSync(owned, key) {
-    const value = this.decode(owned, key, true);
-    if (!(value instanceof Promise))
-      return value;
-    value.catch(() => {
-      return;
-    });
-    throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
-  }
-}
-function withKey(cause, key) {
-  const isUsable = cause instanceof Error && Object.isExtensible(cause);
-  const error = isUsable ? cause : new InvalidArgumentError(String(cause), undefined, cause);
-  const copy = keyBytes(key);
-  FIRST_MESSAGES.set(error, FIRST_MESSAGES.get(error) ?? error.message);
-  const message = `${FIRST_MESSAGES.get(error)} (key ${quotedKey(copy)})`;
-  const stack = error.stack?.replace(error.message, () => message);
-  for (const [name, value] of Object.entries({ message, stack, key: keyText(copy), keyBytes: copy }))
-    Reflect.defineProperty(error, name, { value, configurable: true, writable: true });
-  return error;
-}
-function outputOf(verdict, use) {
-  if ("then" in verdict)
-    return Promise.resolve(verdict).then((settled) => outputOf(settled, use));
-  if (verdict.issues === undefined)
-    return verdict.value;
-  const shown = verdict.issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join("; ");
-  throw new SchemaError(`${use.what} does not fit the schema: ${shown}${use.remedy}`, verdict.issues);
-}
-function issueText(issue) {
-  const steps = stepsOf(issue);
-  return steps.length === 0 ? issue.message : `${steps.join(".")}: ${issue.message}`;
-}
-var ISSUES_SHOWN_MAX = 3, WRITTEN, STORED, FIRST_MESSAGES;
-var init_values = __esm(() => {
-  init_shown_bytes();
-  init_captured();
-  init_codec();
-  init_errors2();
-  init_keys();
-  init_known_options();
-  init_result_json();
-  init_stored_dates();
-  WRITTEN = { what: "the value to be written", remedy: "" };
-  STORED = {
-    what: "the stored value",
-    remedy: ". A schema also checks reads, so it must accept its own stored output: coerce the field, use the codec `structured`, or `migrate` older values"
-  };
-  FIRST_MESSAGES = new WeakMap;
+  WARNED_BUCKETS = new WeakMap;
 });
 
 // src/client/watch-pages.ts
@@ -8787,8 +9653,9 @@ var init_bucket = __esm(() => {
       }
     }
     update(key, change, options = {}) {
-      const { caller } = this.calls;
-      return caller.openCalls.run(options, () => update(this, caller, key, change, captured(options)), "call");
+      const { calls, values } = this;
+      const run = () => update(this, { calls, values }, key, change, captured(options));
+      return calls.caller.openCalls.run(options, run, "call");
     }
     setPath(key, path, value, options = {}) {
       return setPath(this.calls, key, path, value, options);
@@ -8798,7 +9665,7 @@ var init_bucket = __esm(() => {
     }
     migrate(change, options = {}) {
       const stored = new TypedBucket(this.calls, new Values({ codec: bytes }));
-      return this.calls.whole(options, (options) => migrate(stored, this.values, change, options));
+      return this.calls.whole(options, (options) => migrate(stored, this.values, change, options, this.database));
     }
     async swap(key, value, options = {}) {
       const reply = await this.#put(key, value, options, true, "value", "absent");
@@ -8925,7 +9792,7 @@ class GrowthCalls {
   }
   async move(name, to, options) {
     checkOptions("grow", options);
-    const common = { bucket: checkedText(name), ...placeOf2(to), forgetPast: options.forgetPast === true };
+    const common = { bucket: checkedText(name), ...placeOf(to), forgetPast: options.forgetPast === true };
     await this.#complete({ type: "moveBucket", ...common }, `the move of '${name}'`, captured(options));
   }
   async cancelMove(name, options) {
@@ -8977,7 +9844,7 @@ function growthFields(shardCount, { forgetPast }) {
     throw new InvalidArgumentError("the number of shards is a whole number from 1");
   return { shardCount, forgetPast: forgetPast === true };
 }
-function placeOf2(to) {
+function placeOf(to) {
   if (to === "spread" || to === "slots")
     return { to, shard: 0 };
   if (Number.isSafeInteger(to?.shard) && to.shard >= 0)
@@ -9364,7 +10231,7 @@ class QueueCalls {
       throw new InvalidArgumentError(problem);
     this.bucket = checkedText(bucket);
     this.values = new Values({ ...codec !== undefined && { codec }, ...schema !== undefined && { schema } });
-    this.attempts = wholeNumber("attempts", options.attempts, 1, ATTEMPTS_MAX2);
+    this.attempts = wholeNumber("attempts", options.attempts, 1, ATTEMPTS_MAX);
     this.backoffMs = wholeNumber("backoffMs", options.backoffMs, 0, TIMER_MS_MAX2) ?? 1000;
     this.leaseMs = wholeNumber("leaseMs", options.leaseMs, LEASE_MS_MIN, TIMER_MS_MAX2) ?? 30000;
     this.timeLimitMs = wholeNumber("timeLimitMs", options.timeLimitMs, 1, TIMER_MS_MAX2) ?? Infinity;
@@ -9464,7 +10331,7 @@ function idBytes(id) {
     throw new InvalidArgumentError(problem);
   return bytes;
 }
-var DEFAULT_BUCKET2 = "queues", TIMER_MS_MAX2, LEASE_MS_MIN = 10, ATTEMPTS_MAX2 = 1e6, RELEASES_NEEDED = "job queues need release 0.7.0 or later on every node, and their schedules 0.8.0", CHECKS;
+var DEFAULT_BUCKET2 = "queues", TIMER_MS_MAX2, LEASE_MS_MIN = 10, ATTEMPTS_MAX = 1e6, RELEASES_NEEDED = "job queues need release 0.7.0 or later on every node, and their schedules 0.8.0", CHECKS;
 var init_queue_calls = __esm(() => {
   init_bytes();
   init_errors();
@@ -9627,7 +10494,7 @@ class Lease {
       attempt,
       attempts,
       valueBytes: value?.length ?? 0,
-      place: outcome === "returned" ? place : EMPTY_BYTES,
+      place: outcome === "returned" || outcome === "running" ? place : EMPTY_BYTES,
       delayMs,
       error: error === null ? outcome === "returned" ? this.taken.error : EMPTY_BYTES : shortened(`${error.name}: ${error.message}`)
     };
@@ -10140,8 +11007,9 @@ var init_queue_worker = __esm(() => {
       for (const [at, [, lease, job]] of outcomes.entries())
         if (!flags[at] && !isInDoubt && job !== null)
           this.#errors.tellOfLoss(lease.lostError(), lease, job);
-      this.#mayBeDue ||= jobs.length > 0;
+      this.#mayBeDue ||= jobs.some(({ error }) => error.length === 0);
       this.#wasLate = !this.#wasLate && jobs.length > 0 && performance.now() - askedAt > this.#calls.leaseMs / 2;
+      this.#mayBeDue ||= this.#wasLate;
       if (this.#wasLate)
         return this.#link.takeAgain(token);
       const lastStartAt = performance.now() + RENEWAL.early * this.#calls.leaseMs;
@@ -10635,8 +11503,17 @@ var init_attempt_view = __esm(() => {
         throw new InvalidArgumentError("a transaction has no batches: all its writes are atomic");
       return Promise.all(operations.map((operation) => this.attempt.operate(this.bucket, operation)));
     }
+    async query(fields, _options, type) {
+      const { attempt, bucket } = this;
+      const request = { ...fields, ...attempt.head, bucket, type: `${fields.type}In` };
+      const nameRefusal = (cause) => {
+        const isUnknown = cause instanceof ProtocolError && cause.message.includes("a request of unknown type");
+        throw isUnknown ? new ConfigError(`${NO_TRANSACTION_QUERIES}; nothing was done`) : cause;
+      };
+      return attempt.inOrder(() => attempt.reply(request, type).catch(nameRefusal));
+    }
     requirePresent() {
-      throw new InvalidArgumentError("a transaction has no queries, verified reads, proofs or lists of records");
+      throw new InvalidArgumentError("a transaction has no nearest, verified reads, proofs or lists of records");
     }
     leaderOf() {
       return null;
@@ -10744,6 +11621,7 @@ class Transactions {
     const number = ++this.#lastNumber;
     let channel = null;
     let last = null;
+    let starved = null;
     let outages = 0;
     let runs = 0;
     while (deadline.over === null) {
@@ -10772,10 +11650,12 @@ class Transactions {
         throw failure;
       if (failure.code !== "ABORTED" || last === null)
         last = failure;
+      if (failure.message.startsWith(STARVED_BY_WRITES))
+        starved = failure;
       if (!isContended)
         await deadline.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
     }
-    throw tooLate(deadline, last);
+    throw tooLate(deadline, last !== null && CONTENTION.has(last.code) ? starved ?? last : last);
   }
   async#attempt(attempt, work, deadline) {
     const ending = await deadline.race(call(attempt, work, deadline.remainingMs));
@@ -10802,7 +11682,8 @@ async function call(attempt, work, timeoutMs) {
 function tooLate({ over, signal, timeoutMs }, last) {
   if (over === "abort")
     return new CancelledError("the transaction was aborted; nothing was done", "safe", signal?.reason);
-  const why = last === null ? "" : ` (an attempt failed with ${last.code})`;
+  const advice = last?.message.startsWith(STARVED_BY_WRITES) === true ? `: ${STARVED_BY_WRITES}` : "";
+  const why = last === null ? "" : ` (an attempt failed with ${last.code}${advice})`;
   const message = `the transaction did not end within ${timeoutMs} ms${why}; nothing was done`;
   return new DeadlineExceededError(message, "safe", last ?? undefined);
 }
@@ -10906,7 +11787,7 @@ var init_channel_database = __esm(() => {
     }
     bucket(name, options = {}) {
       const values = new Values(options);
-      return new TypedBucket(new KeyCalls(this.#caller, name, options), values);
+      return new TypedBucket(new KeyCalls(this.#caller, name, options), values, this);
     }
     queue(name, options = {}) {
       return new TypedQueue(new QueueCalls(this.#caller, name, options));
@@ -11205,7 +12086,7 @@ function encodeStructured(value) {
 }
 function decodeStructured(stored) {
   try {
-    return decode(stored.slice(), options);
+    return decode(plainBytes(stored).slice(), options);
   } catch (cause) {
     throw new InvalidArgumentError(`the value was not written with the codec structured: ${messageOf(cause)}`);
   }
