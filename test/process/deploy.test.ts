@@ -162,7 +162,7 @@ test("containers are limited to 1.5 times the planned memory, as the guide says"
   ];
   const gibibytes = (size: string): number => Number(/^([\d.]+)g/i.exec(size)[1]);
   for (const [plan, limit] of pairs) expect(gibibytes(limit)).toBe(1.5 * gibibytes(plan));
-  expect(textOf("docs/guide/running.md")).toContain("a limit of 1.5 times `memoryBytes`");
+  expect(textOf("docs/guide/sizing.md")).toContain("a limit of 1.5 times `memoryBytes`");
 });
 
 test("a tainted machine does not count in the spread of pods, and minDomains can be enabled", () => {
@@ -179,7 +179,7 @@ test("the guide's steps for a lost volume delete the claim of the pod before the
   const claim = `${spec.volumeClaimTemplates[0].metadata.name}-${pod}`;
   // A claim stays while its pod exists, so the first command must not wait.
   const steps = `kubectl delete pvc ${claim} --wait=false\nkubectl delete pod ${pod}\n`;
-  expect(textOf("docs/guide/running.md").includes(steps)).toBe(true);
+  expect(textOf("docs/guide/deploying.md").includes(steps)).toBe(true);
 });
 
 withTool("kubernetes-validate", "the manifests have the schemas of Kubernetes", (run) => {

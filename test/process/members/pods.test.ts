@@ -11,7 +11,7 @@ const { spec } = Bun.YAML.parse(textOf("deploy/kubernetes/envelopedb.yaml")).fin
 const PROBE = spec.template.spec.containers[0].readinessProbe.httpGet.path;
 const VALUE = "v".repeat(32 * 1024);
 const CARTS = Array.from({ length: 40 }, (_, key) => `cart ${key}`);
-const GUIDE = textOf("docs/guide/running.md");
+const GUIDE = textOf("docs/guide/deploying.md");
 /** A node with these flags leads nothing, so that only its replicas are tested. */
 const thirdFollows = (node: number) => (node === 2 ? ["--leader-priority", "0"] : []);
 

@@ -77,7 +77,7 @@ test(
     const [renew] = blocksUnder("Changing certificates");
     const [listBoth, replaceCertificates, removeOld] = blocksUnder("Changing the authority");
     const variables = `${login.match(/^export .*/gm).join("\n")}\n`;
-    const wait = codeIn(sectionOf("docs/guide/running.md", "Rolling restarts")).find((code) => code.includes("wait"));
+    const wait = codeIn(sectionOf("docs/guide/upgrading.md", "Rolling restarts")).find((code) => code.includes("wait"));
     expect(`${prepare}${startNode}`.replaceAll("\\\n", "").trim().split("\n").length).toBeLessThanOrEqual(5);
     const start = (node: number): void => {
       // The node gets the variables of the operator's shell too.
