@@ -14,7 +14,7 @@ const ANSWER_BYTES_LIKELY = 64 * 1024;
 
 export interface SpanStep {
   readonly span: Span;
-  /** `members`: all documents, at the moment of the span. `newcomer`: the first that is newer than that, at present. */
+  /** `members`: all documents, at the moment of the span. `newcomer`: the first that has entered since. */
   readonly wanted: "members" | "newcomer";
   readonly from: string | null;
   readonly visitsMax: number;
@@ -29,7 +29,8 @@ export interface SpanAnswer {
 /**
  * `part` is null for a span of keys. An entry only names a candidate, and the stored value decides on a newcomer. So
  * the answer depends neither on stale entries, nor on those that a command has written ahead of its keys before a
- * crash. Members are not parsed, because one too many only adds a condition. Throws CORRUPTION.
+ * crash. Nor does it depend on entries up to the span's stamp, so the rows may lack those. Members are not parsed,
+ * because one too many only adds a condition. Throws CORRUPTION.
  */
 export function spanStep(rows: Rows, part: IndexPart | null, { span, wanted, from, visitsMax }: SpanStep): SpanAnswer {
   const budget = new Budget(visitsMax);
@@ -42,6 +43,7 @@ export function spanStep(rows: Rows, part: IndexPart | null, { span, wanted, fro
     return entriesOf(part, { key, document }).some((entry) => isInside(span.ranges, entry.key));
   };
   const visit = (row: Row): void => {
+    if (wanted === "newcomer" && !isAbove(stampOf(row), span.since)) return;
     const key = part === null ? keyOf(row) : documentKeyOf(row);
     if (!covers(span.prefixes, key) || seen.has(key)) return;
     seen.add(key);

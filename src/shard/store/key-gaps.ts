@@ -189,13 +189,16 @@ export class GapWalk {
   readonly #store: GappedStore;
   readonly #bucket: number;
   readonly #at: ReadPoint;
+  readonly #seesAll: boolean;
   #isForward = true;
   /** The bound from which on the walk has met only dead keys; null if its last key was not dead. */
   #edge: Uint8Array | null = null;
   #deadCount = 0;
   #hasLeapt = false;
 
-  constructor(store: GappedStore, bucket: number, at: ReadPoint) {
+  /** A walk that leaves out tables may miss visible keys, so it records no gap. */
+  constructor(store: GappedStore, bucket: number, at: ReadPoint, seesAll = true) {
+    this.#seesAll = seesAll;
     this.#store = store;
     this.#bucket = bucket;
     this.#at = at;
@@ -236,7 +239,7 @@ export class GapWalk {
   end(): void {
     const edge = this.#edge;
     if (edge === null) return;
-    if (this.#deadCount >= NEIGHBOURS_MAX) {
+    if (this.#seesAll && this.#deadCount >= NEIGHBOURS_MAX) {
       const { gaps, lastStamp } = this.#store;
       const stamp = isAbove(this.#at.stamp, lastStamp) ? lastStamp : this.#at.stamp;
       const low = new Uint8Array(this.#isForward ? edge : this.key);
