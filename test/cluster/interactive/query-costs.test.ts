@@ -5,7 +5,9 @@ import { Attempt } from "../../../src/cluster/commit/attempt.ts";
 import { LockSet } from "../../../src/cluster/interactive/lock-set.ts";
 import { open } from "../../../src/embedded.ts";
 import * as entryFormat from "../../../src/indexing/entry-format.ts";
+import { ShardIndexes } from "../../../src/modules/search/shard/shard-indexes.ts";
 import { VersionWalk } from "../../../src/shard/past/version-walk.ts";
+import { GapWalk, KeyGaps } from "../../../src/shard/store/key-gaps.ts";
 import { LONG_CONNECT_TIMEOUTS, LONG_OPEN_TIMEOUTS } from "../../long-timeouts.ts";
 import { longTest } from "../../scale.ts";
 import { until } from "../../until.ts";
@@ -233,4 +235,63 @@ test("a commit in one step waits for a two-phase commit that has locked a newcom
   await Promise.race([untilOneWaits(address), counting]).finally(resume);
   await intruding;
   expect(await counting).toBe(1);
+});
+
+test("queries compute the entries of an own write once, and again when it is replaced", async () => {
+  await using db = await openProjects();
+  using computed = spyOn(entryFormat, "entriesOf");
+  await db.transaction(async (tx) => {
+    const projects = tx.bucket("projects");
+    const count = (owner: string) => projects.find({ where: { owner } }).count();
+    for (let at = 0; at < 20; at++) {
+      await projects.put(`p${at}`, { owner: "ann" });
+      expect(await count("ann")).toBe(at + 1);
+    }
+    expect(computed).toHaveBeenCalledTimes(20);
+    await projects.setPath("p0", "owner", "bob");
+    await projects.delete("p1");
+    expect([await count("ann"), await count("bob")]).toEqual([18, 1]);
+    expect(computed).toHaveBeenCalledTimes(22);
+  });
+});
+
+test("applying a commit passes no dead entry of a table that is older than the moment", async () => {
+  await using db = await openProjects();
+  const projects = db.bucket("projects");
+  const keys = Array.from({ length: 500 }, (_, at) => `p${at}`);
+  await projects.putMany(keys.map((key) => [key, { owner: "ann" }]));
+  // The snapshot keeps the dead entries in the tables, as a follower has them that has not compacted yet.
+  await using _snapshot = await db.snapshot();
+  await projects.deleteMany(keys);
+  await db.compact();
+  using passed = spyOn(GapWalk.prototype, "pass");
+  const { holdsSpan } = ShardIndexes.prototype;
+  const passedCounts: number[] = [];
+  using _ = spyOn(ShardIndexes.prototype, "holdsSpan").mockImplementation(function (this: ShardIndexes, ...args) {
+    // A follower has not walked the range before, so it knows no gap.
+    using _gaps = spyOn(KeyGaps.prototype, "endOf").mockReturnValue(null);
+    passed.mockClear();
+    const holds = holdsSpan.apply(this, args);
+    passedCounts.push(passed.mock.calls.length);
+    return holds;
+  });
+  await addCounted(db, { owner: "ann" }, "a");
+  expect(passedCounts).toEqual([0]);
+});
+
+test("a walk that leaves out old tables hides none of their entries from later queries", async () => {
+  await using db = await openProjects();
+  const projects = db.bucket("projects");
+  const keys = Array.from({ length: 200 }, (_, at) => `p${at}`);
+  await projects.put("p50x", { owner: "ann" });
+  await db.compact();
+  await projects.putMany(keys.map((key) => [key, { owner: "ann" }]));
+  await projects.deleteMany(keys);
+  const { holdsSpan } = ShardIndexes.prototype;
+  using _ = spyOn(ShardIndexes.prototype, "holdsSpan").mockImplementation(function (this: ShardIndexes, ...args) {
+    using added = spyOn(KeyGaps.prototype, "add");
+    return holdsSpan.apply(this, args) && added.mock.calls.length === 0;
+  });
+  expect(await addCounted(db, { owner: "ann" }, "a")).toBe(1);
+  expect(await projects.find({ where: { owner: "ann" } }).count()).toBe(2);
 });

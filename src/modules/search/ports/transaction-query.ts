@@ -4,15 +4,17 @@
  */
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { Covered, InteractiveTransaction, QueryView } from "../../../cluster/interactive/interactive.ts";
-import { byteString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import type { PageEntry } from "../../../core/bytes/page-buffer.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { UNCHARGED } from "../../../core/memory-pool.ts";
 import { awaited, type Waiting } from "../../../core/waiting.ts";
 import { covers } from "../../../indexing/definition.ts";
-import { partsOf, WIDE } from "../../../indexing/entry-format.ts";
+import { type Entry, entriesOf, type IndexPart, partsOf, WIDE } from "../../../indexing/entry-format.ts";
 import { isUnready } from "../../../indexing/index-reads.ts";
+import { documentOf } from "../../../indexing/json-document.ts";
 import type { Plan, QueryAnswer, QueryStep } from "../../../indexing/query-types.ts";
 import { type Range, rangeOfPrefix, restOf } from "../../../indexing/rows.ts";
+import type { PendingVersion } from "../../../keys/transaction-context.ts";
 import { orThrow, type Result } from "../../../record/result.ts";
 import { NodeIndexes } from "../node.ts";
 import { narrowed } from "../query/entry-walk.ts";
@@ -23,6 +25,11 @@ import type { Requester, Within } from "./shard-reads.ts";
 
 /** The written keys that a query tells the shards with each step. */
 const HIDDEN_BYTES_MAX = 1024 * 1024;
+/** The memory of a kept entry besides its key, and that of their list. */
+const ENTRY_BYTES = 192;
+
+/** The entries of a transaction's write by the head of their part, for its later queries. */
+const OWN_ENTRIES = new WeakMap<PendingVersion, Map<string, readonly Entry[]>>();
 
 /** Runs `ask` as the next call of the transaction. An error ends the attempt. */
 export function* inTransaction<Reply>(
@@ -46,7 +53,7 @@ class TransactionQuery implements Within {
   readonly #indexes: NodeIndexes;
   readonly #view: QueryView;
   /** The written and the removed keys that the query may find. All its plans have the same prefixes. */
-  #keys: readonly Uint8Array[] | null = null;
+  #keys: readonly string[] | null = null;
   #past: QueryStep["past"];
   /** By the head of their part. */
   readonly #rows = new Map<string, WrittenRows>();
@@ -59,18 +66,18 @@ class TransactionQuery implements Within {
   pastOf(plan: Plan): QueryStep["past"] {
     // A field of a hash expires without a new version, so no condition would notice that.
     if (plan.hashFields !== undefined) throw invalidArgument("a transaction has no queries on hashes");
-    this.#past ??= { moment: this.#view.moment, hidden: this.#writtenKeys(plan).map((key) => byteString(key)) };
+    this.#past ??= { moment: this.#view.moment, hidden: this.#writtenKeys(plan) };
     return this.#past;
   }
 
   ownStep({ index }: IndexPlan, step: Omit<QueryStep, "visitsMax">): QueryAnswer {
-    const { bucket, own } = this.#view;
     const { plan } = step;
-    const rows = this.#rows.getOrInsertComputed(plan.head, () => {
-      const written = this.#writtenKeys(plan)
-        .flatMap((key) => own.entryOf(bucket.name, key, false) ?? [])
-        .map(({ key, value, expiryMs }) => ({ key, value, expiryMs: this.#indexes.clusterExpiry(expiryMs) }));
-      return new WrittenRows(written, (index && partsOf(index).find(({ head }) => head === plan.head)) ?? null);
+    const { head } = plan;
+    const rows = this.#rows.getOrInsertComputed(head, () => {
+      const keys = this.#writtenKeys(plan);
+      const part = index && partsOf(index).find((one) => one.head === head);
+      const walked = part ? { head, entries: keys.flatMap((key) => this.#entriesOf(part, key)) } : { keys };
+      return new WrittenRows(walked, this.#read);
     });
     return keptAnswer(queryStep(rows, { ...step, visitsMax: this.#indexes.visitsMax }, true));
   }
@@ -83,12 +90,28 @@ class TransactionQuery implements Within {
     this.covered.push({ bucket, bucketId, head, prefixes, ranges: rangesOf(plan, after, before), asides, read });
   }
 
+  readonly #read = (key: Uint8Array): PageEntry | null => {
+    const found = this.#view.own.entryOf(this.#view.bucket.name, key, false);
+    return found && { key, value: found.value, expiryMs: this.#indexes.clusterExpiry(found.expiryMs) };
+  };
+
+  #entriesOf(part: IndexPart, key: string): readonly Entry[] {
+    const { bucket, own, mayKeep } = this.#view;
+    const version = own.changesIn(bucket.name).get(key)!;
+    const known = OWN_ENTRIES.get(version)?.get(part.head);
+    if (known !== undefined) return known;
+    const found = this.#read(version.key);
+    const entries = entriesOf(part, { key, document: found && documentOf(found.value) });
+    if (mayKeep(entries.reduce((sum, entry) => sum + ENTRY_BYTES + entry.key.length, ENTRY_BYTES)))
+      OWN_ENTRIES.getOrInsertComputed(version, () => new Map()).set(part.head, entries);
+    return entries;
+  }
+
   /** Throws TOO_LARGE. */
-  #writtenKeys({ prefixes }: Plan): readonly Uint8Array[] {
+  #writtenKeys({ prefixes }: Plan): readonly string[] {
     if (this.#keys !== null) return this.#keys;
     const { bucket, own } = this.#view;
-    const all = own.writtenKeys(bucket.name, { low: EMPTY_BYTES, high: null });
-    const keys = [...all.filter((key) => covers(prefixes, byteString(key)))];
+    const keys = [...own.changesIn(bucket.name).keys()].filter((key) => covers(prefixes, key));
     if (keys.reduce((sum, key) => sum + key.length, 0) > HIDDEN_BYTES_MAX) {
       const limit = `a query follows writes of its transaction to at most ${HIDDEN_BYTES_MAX} bytes of keys in its bucket`;
       throw new EnvelopeError("TOO_LARGE", limit);

@@ -4,30 +4,28 @@
  */
 import { bytesOfString, byteString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import type { PageEntry } from "../../../core/bytes/page-buffer.ts";
-import { entriesOf, HAS_WIDE, type IndexPart, isWide } from "../../../indexing/entry-format.ts";
-import { documentOf } from "../../../indexing/json-document.ts";
+import { type Entry, HAS_WIDE, isWide } from "../../../indexing/entry-format.ts";
 import type { KeyBatch, QueriedRows } from "../../../indexing/key-batch.ts";
-import type { Range, Row, Rows, Space, Version } from "../../../indexing/rows.ts";
+import type { Range, Rows, Space, Version } from "../../../indexing/rows.ts";
+
+/** What a plan walks: the written keys, or their entries in the part with this head. */
+type Walked = { readonly keys: readonly string[] } | { readonly head: string; readonly entries: readonly Entry[] };
 
 export class WrittenRows implements QueriedRows {
-  readonly #rows = { values: new Map<string, Version>(), entries: new Map<string, Version>() };
+  readonly #entries = new Map<string, Uint8Array>();
+  readonly #read: (key: Uint8Array) => PageEntry | null;
   /** The sorted keys of the space that the plan walks. */
   readonly #walked: readonly string[];
   #batch: KeyBatch | null = null;
 
-  /** `part` is null for a plan that walks the keys. */
-  constructor(written: readonly PageEntry[], part: IndexPart | null) {
-    const { values, entries } = this.#rows;
-    for (const { key: keyBytes, value, expiryMs } of written) {
-      const key = byteString(keyBytes);
-      values.set(key, versionOf(value, expiryMs));
-      if (part === null) continue;
-      for (const entry of entriesOf(part, { key, document: documentOf(value) })) {
-        entries.set(entry.key, versionOf(entry.value, expiryMs));
-        if (isWide(entry)) entries.set(part.head + HAS_WIDE, versionOf(EMPTY_BYTES, 0));
-      }
+  /** `read` is asked only for the keys that a step reads. It gives null for a removed one. */
+  constructor(walked: Walked, read: (key: Uint8Array) => PageEntry | null) {
+    this.#read = read;
+    if ("entries" in walked) {
+      for (const { key, value } of walked.entries) this.#entries.set(key, value);
+      if (walked.entries.some(isWide)) this.#entries.set(walked.head + HAS_WIDE, EMPTY_BYTES);
     }
-    this.#walked = [...(part === null ? values : entries).keys()].sort();
+    this.#walked = [...("keys" in walked ? walked.keys : this.#entries.keys())].sort();
   }
 
   isDiskSlow(): boolean {
@@ -43,7 +41,12 @@ export class WrittenRows implements QueriedRows {
   }
 
   get(space: Space, key: Uint8Array, start: number): Version | null {
-    return this.#rows[space].get(byteString(key, start)) ?? null;
+    if (space === "values") {
+      const found = this.#read(key.subarray(start));
+      return found && versionOf(found.value, found.expiryMs);
+    }
+    const value = this.#entries.get(byteString(key, start));
+    return value === undefined ? null : versionOf(value, 0);
   }
 
   lookUp(batch: KeyBatch): void {
@@ -60,13 +63,9 @@ export class WrittenRows implements QueriedRows {
     const end = high === "" ? this.#walked.length : this.#countBelow(high);
     for (let passed = 0; passed < end - first; passed++) {
       const key = this.#walked[isReverse ? end - 1 - passed : first + passed]!;
-      const row: Row = {
-        ...this.#rows[space].get(key)!,
-        keyMemory: bytesOfString(key),
-        keyStart: 0,
-        keyEnd: key.length,
-      };
-      if (!visit(row, true)) return false;
+      const keyMemory = bytesOfString(key);
+      const version = this.get(space, keyMemory, 0);
+      if (version !== null && !visit({ ...version, keyMemory, keyStart: 0, keyEnd: key.length }, true)) return false;
     }
     return true;
   }
