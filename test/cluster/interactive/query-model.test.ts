@@ -7,13 +7,17 @@ import { scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
 
 const KEYS = ["a", "b"].flatMap((prefix) => Array.from({ length: 8 }, (_, at) => `${prefix}${at}`));
-const OWNERS = ["ann", "Ann", "bob", "cy"];
+/** An entry has only the start of such a string. */
+const LONG = "b".repeat(300);
+const OWNERS = ["ann", "Ann", "bob", "cy", `${LONG}n`, `${LONG}z`];
+const TEXTS = ["red rose", "red", "rosy dawn", "dawn red roses"];
 const MANY = Array.from({ length: 300 }, (_, at) => at);
 
 function randomDocument(random: Random): unknown {
   const rank = () => random.between(0, 5);
   return random.pick([
-    { owner: random.pick(OWNERS), rank: rank() },
+    { owner: random.pick(OWNERS), rank: rank(), text: random.pick(TEXTS) },
+    { owner: random.pick([7, undefined]), rank: rank(), text: random.pick(TEXTS) },
     { owner: random.pick(OWNERS), rank: rank() },
     { owner: [random.pick(OWNERS), random.pick(OWNERS)], rank: [rank(), rank()] },
     { owner: random.pick(OWNERS), rank: random.pick(["high", true, undefined, MANY]) },
@@ -25,14 +29,23 @@ function randomQuery(random: Random) {
   const owner = random.pick([
     random.pick(OWNERS),
     { in: ["ann", "cy"] },
+    { in: ["ann", `${LONG}n`, `${LONG}z`] },
+    { gt: `${LONG}n` },
     { startsWith: "b" },
     { eq: "ANN", caseSensitive: false },
     { gte: "a", endsWith: "n" },
     { gte: "A", contains: "N", ne: "bob" },
   ]);
   return {
-    where: random.pick([{ owner }, { owner }, { owner, rank: { gte: 2 } }, { rank: { lt: 3 } }]),
-    orderBy: random.pick([undefined, "rank", "rank"]),
+    where: random.pick([
+      { owner },
+      { owner },
+      { owner, rank: { gte: 2 } },
+      { rank: { lt: 3 } },
+      { text: { search: random.pick(["ros", "red ros", "dawn"]) } },
+      undefined,
+    ]),
+    orderBy: random.pick([undefined, "rank", "rank", "owner"]),
     reverse: random.chance(0.5),
     prefix: random.pick(["", "", "a"]),
     limit: random.pick([1, 2, 100]),
@@ -62,6 +75,7 @@ test.each([1, 3])("with %d shards, a committed answer is that of a plain query a
   await stored.indexes.create("byOwner", { fields: { owner: "string", rank: "number" } });
   await stored.indexes.create("byName", { fields: { owner: { type: "string", caseSensitive: false } } });
   await stored.indexes.create("byRank", { fields: { rank: "number" } });
+  await stored.indexes.create("byText", { fields: { text: "searchable" } });
   for (const key of KEYS) await change(stored, key, randomDocument(random));
   const attemptCounts = new Set<number>();
   for (let round = 0; round < scaled(1200); round++) {
