@@ -289,8 +289,8 @@ test("a walk that leaves out old tables hides none of their entries from later q
   await projects.deleteMany(keys);
   const { holdsSpan } = ShardIndexes.prototype;
   using _ = spyOn(ShardIndexes.prototype, "holdsSpan").mockImplementation(function (this: ShardIndexes, ...args) {
-    using added = spyOn(KeyGaps.prototype, "add");
-    return holdsSpan.apply(this, args) && added.mock.calls.length === 0;
+    using _gaps = spyOn(KeyGaps.prototype, "endOf").mockReturnValue(null);
+    return holdsSpan.apply(this, args);
   });
   expect(await addCounted(db, { owner: "ann" }, "a")).toBe(1);
   expect(await projects.find({ where: { owner: "ann" } }).count()).toBe(2);
