@@ -122,6 +122,51 @@ test.each([{}, { where: { visits: { gte: 0 } } }])("a busy key is migrated: %j",
   expect(await bucket.ttl("busy")).toBeGreaterThan(0);
 });
 
+test("a key whose writer waits for the lock is judged within the lock's transaction", async () => {
+  await using db = await open(":memory:");
+  const bucket = db.bucket("0");
+  await bucket.indexes.create("byKind", { fields: { kind: "string" } });
+  await bucket.put("busy", { kind: "a" });
+  let writing = Promise.resolve();
+  let visits = 0;
+  const write = () => {
+    writing = bucket.put("busy", { kind: "a", visits: ++visits });
+  };
+  // A write of the same client arrives as soon as the key is locked, and a query outside would wait for it.
+  const { transaction } = db;
+  const attempts = [];
+  db.transaction = (work, options) =>
+    transaction.call(
+      db,
+      (tx) => {
+        attempts.push(tx.attempt);
+        const lock = (...all) => tx.lock(...all).then(write);
+        return work({ lock, bucket: (...all) => tx.bucket(...all) });
+      },
+      options,
+    );
+  const change = async (old) => {
+    if (attempts.length === 0) await bucket.put("busy", { kind: "a", visits: ++visits });
+    return { ...old, plan: "free" };
+  };
+  expect(await bucket.migrate(change, { where: { kind: "a" } })).toMatchObject({ changed: 1 });
+  await writing;
+  expect(attempts).toEqual([1]);
+});
+
+test("a loop of a transaction yields each key once, although it moves the values ahead in the index", async () => {
+  await using db = await open(":memory:");
+  const bucket = db.bucket("0");
+  await bucket.indexes.create("byN", { fields: { n: "number" } });
+  await bucket.putMany(rows(350, (n) => ({ n })));
+  await db.transaction(async (tx) => {
+    const within = tx.bucket(bucket);
+    for await (const { key, value } of within.find({ orderBy: "n" })) await within.put(key, { n: value.n + 1000 });
+  });
+  const stored = await Array.fromAsync(bucket.scan(), ({ key, value }) => [key, value]);
+  expect(stored).toEqual(rows(350, (n) => ({ n: n + 1000 })));
+});
+
 async function expectEachMatchChangedOnce(count, isIndexed) {
   await using db = await open({ path: ":memory:", shards: 2 });
   const bucket = db.bucket("0");
