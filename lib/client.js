@@ -7108,6 +7108,9 @@ var init_bucket_indexes = __esm(() => {
 });
 
 // src/client/find/stored-page.ts
+function keyOf(entry) {
+  return "keyBytes" in entry ? entry.keyBytes : entry.key;
+}
 function storedEntries(page, values, keysOnly) {
   const entries = (values.isPlainJson && !keysOnly ? parsedEntries(page) : null) ?? page.entries();
   page.clear();
@@ -7164,11 +7167,22 @@ async function* loopPages(fetch, options) {
     offset = undefined;
   }
 }
+function withoutRepeats(fetch) {
+  const seen = new Set;
+  return async (options, mayBeShort) => {
+    const page = await fetch(options, mayBeShort);
+    const entries = page.entries.filter((entry) => !seen.has(byteString(keyOf(entry))));
+    for (const entry of entries)
+      seen.add(byteString(keyOf(entry)));
+    return { ...page, entries };
+  };
+}
 function withoutIndex(where) {
   return { $not: { $not: where } };
 }
 var LOOP_ENTRIES_MIN = 128, LOOP_ENTRIES_MAX = 2048, PAGE;
 var init_found_pages = __esm(() => {
+  init_bytes();
   init_page_buffer();
   init_query_json();
   init_stored_page();
@@ -8047,26 +8061,30 @@ async function deleteFound(target, given, fetch) {
   return count;
 }
 async function deleteIfMatching({ calls, database }, key, options) {
+  const query = queryOfKey(key, options);
+  const isFirst = ({ entries: [first] }) => first !== undefined && equalBytes(keyOf(first), key);
+  const isFound = async () => isFirst(await fetchFound(calls, STORED2, query));
   for (let attempt = 0;attempt < UNLOCKED_ATTEMPTS; attempt++) {
     const operation = { type: "metadata", key, versioned: true };
     const seen = await calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
-    if (seen.type === "absent" || !await isFound2(calls, key, options))
+    if (seen.type === "absent" || !await isFound())
       return false;
     if (await deleteIf(calls, key, { kind: "version", version: seen.version }, options))
       return true;
   }
   assert(database !== null, "only a bucket of a transaction or of the past has no database");
   return whileLocked(database, calls.bucket, key, picked(options, CALL_OPTIONS), async (bucket) => {
-    return await bucket.has(key) && await isFound2(calls, key, options) && bucket.delete(key);
+    if (!await bucket.has(key))
+      return false;
+    const isMatch = query.index === undefined ? isFirst(await bucket.find(query)) : await isFound();
+    return isMatch && bucket.delete(key);
   });
 }
-async function isFound2(calls, key, query) {
+function queryOfKey(key, query) {
   const { where = {}, orderBy, includeMissing, index } = query;
   const ordered = orderBy === undefined || includeMissing === true ? [] : [{ [orderBy]: { exists: true } }];
   const walk = { where: withoutIndex({ $and: [where, ...ordered] }), prefix: key, index, scan: true };
-  const options = { ...picked(query, CALL_OPTIONS), ...walk, keysOnly: true, limit: 1 };
-  const [first] = (await fetchFound(calls, STORED2, options)).entries;
-  return first !== undefined && equalBytes(keyOf(first), key);
+  return { ...picked(query, CALL_OPTIONS), ...walk, keysOnly: true, limit: 1 };
 }
 async function deleteIf(calls, key, condition, options) {
   try {
@@ -8081,9 +8099,6 @@ async function deleteIf(calls, key, condition, options) {
 function picked(options, names) {
   return Object.fromEntries(names.filter((name) => hasOption(options, name)).map((name) => [name, options[name]]));
 }
-function keyOf(entry) {
-  return "keyBytes" in entry ? entry.keyBytes : entry.key;
-}
 var STORED2, CALL_OPTIONS, NARROWING_OPTIONS2, UNLOCKED_ATTEMPTS = 2;
 var init_delete_found = __esm(() => {
   init_assert();
@@ -8095,6 +8110,7 @@ var init_delete_found = __esm(() => {
   init_while_locked();
   init_values();
   init_found_pages();
+  init_stored_page();
   STORED2 = new Values({ codec: bytes });
   CALL_OPTIONS = ["timeoutMs", "signal", "traceparent"];
   NARROWING_OPTIONS2 = ["where", "prefix", "index", "orderBy", "reverse", "limit", "offset", "after"];
@@ -8162,7 +8178,8 @@ var init_queries = __esm(() => {
       const origin = callOrigin();
       try {
         const options = this.#checked();
-        for await (const entries of loopPages(this.#fetch, options))
+        const fetch = this.#calls.isInTransaction ? withoutRepeats(this.#fetch) : this.#fetch;
+        for await (const entries of loopPages(fetch, options))
           for (const entry of entries)
             yield entryOf(this.#values, entry, options);
       } catch (cause) {
@@ -8987,8 +9004,8 @@ async function migrate(stored, values, change, options, database) {
     throw new InvalidArgumentError("migrate needs a function that gives the new value");
   const { where, prefix, after, onProgress, ...calling } = options;
   const unique = await uniqueIndexesOf(stored, calling);
-  const rewriter = async (key, read) => {
-    const old = where === undefined ? read : await valueIfMatching(stored, key, where, calling);
+  const rewriter = async (source, key, read) => {
+    const old = where === undefined ? read : await valueIfMatching(source, key, where, calling);
     if (old === undefined)
       return null;
     const value = await change(values.decodeUnchecked(old.slice(), key), values.keyOf(key));
@@ -9063,7 +9080,7 @@ async function valueIfMatching(stored, key, where, options) {
 async function rewrite(stored, key, rewriter, options, database) {
   for (let conflictCount = 1;; conflictCount++) {
     const seen = await stored.getVersioned(key, options);
-    const step = seen === undefined ? null : await rewriter(key, seen.value);
+    const step = seen === undefined ? null : await rewriter(stored, key, seen.value);
     try {
       if (step !== null)
         await stored.put(key, step.next, { ...options, ifVersion: seen.version, keepTtl: true });
@@ -9077,7 +9094,7 @@ async function rewrite(stored, key, rewriter, options, database) {
   }
   return whileLocked(database, stored.name, key, options, async (locked) => {
     const read = await locked.get(key);
-    const step = read === undefined ? null : await rewriter(key, read);
+    const step = read === undefined ? null : await rewriter(locked, key, read);
     if (step !== null)
       await locked.put(key, step.next, { keepTtl: true });
     return step;
