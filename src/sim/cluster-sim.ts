@@ -95,6 +95,7 @@ const LOOK_MS = 1;
 
 /** More events at one instant count as an endless loop. */
 const INSTANT_EVENTS_MAX = 100_000;
+const BUILD_WAITS_MAX = 2;
 
 /** `listener` gets every line of the trace. */
 export async function runClusterSim(
@@ -382,6 +383,9 @@ class ClusterSim {
       movedCount = movedCountOf(this.#staying);
       this.#advance(waitMsMax, () => this.#isSeenAtRest());
     }
+    // A build makes one short step for each sync, so a slow disk needs further waits. An endless one still fails.
+    for (let count = 0; count < BUILD_WAITS_MAX && this.#staying.some(isBuilding); count++)
+      this.#advance(waitMsMax, () => this.#isSeenAtRest());
     if (this.#violations.length > 0) return 0;
     const restMs = this.#scheduler.nowMs - beganMs;
     if (!this.#isAtRest()) {

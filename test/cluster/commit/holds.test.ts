@@ -85,3 +85,9 @@ test("without a lock on a bucket, a hold waits behind its own write", () => {
   locks.pump(() => false);
   expect(events).toEqual(["the put runs", "the hold runs"]);
 });
+
+test("a call that is no hold waits behind a delayed write of its connection", () => {
+  const { events, park } = gateWithParkedPut({ isDelayed: true });
+  park("the call", { kind: "call", type: CallType.renewKeys, body: EMPTY_BYTES }, WRITER);
+  expect(events).toEqual([]);
+});
