@@ -375,6 +375,7 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await click("Next");
     await follow("login:24", "main");
     await sees('"u24"');
+    await sees("Verify", ".browser .stack");
     const buttons = await page.locator(".browser .stack").getByRole("button").allTextContents();
     expect(buttons).toEqual(["Download", "Trust file", "Verify"]);
   });
