@@ -11672,7 +11672,7 @@ class Transactions {
       if (!isContended)
         await deadline.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
     }
-    throw tooLate(deadline, last !== null && CONTENTION.has(last.code) ? starved ?? last : last);
+    throw tooLate(deadline, starved ?? last);
   }
   async#attempt(attempt, work, deadline) {
     const ending = await deadline.race(call(attempt, work, deadline.remainingMs));
