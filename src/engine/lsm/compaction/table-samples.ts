@@ -35,7 +35,7 @@ const PROBE_KEY_BYTES = 1024;
 /** A table's separate values are sampled if they weigh more than this part of it. */
 const VALUES_SHARE_MIN = 1 / 2;
 /** The blocks that were read stand for all values if they surely point to this part of their fair share. */
-const FOUND_SHARE_MIN = 2 / 3;
+const FOUND_SHARE_MIN = 1 / 2;
 const UNCACHED = { checks: "always", cache: null, direct: null, access: "scattered" } as const;
 
 export type Steps<Value = void> = Generator<void, Value>;
@@ -260,13 +260,14 @@ class Marks {
 }
 
 /**
- * The sum of a sample, less twice its standard error. A sum that a few lucky draws have made counts for nothing. Blocks
- * are drawn, not pointers, and the pointers of one block tend to live and die together.
+ * The sum of a sample, less its standard error. A sum that one lucky draw has made counts for nothing. Blocks are
+ * drawn, not pointers, and the pointers of one block tend to live and die together. With a wider margin, each start
+ * would read most tables whole that have a pointer in every second block.
  */
 function sureSumOf(draws: readonly number[]): number {
   const sum = draws.reduce((total, draw) => total + draw, 0);
   const squares = draws.reduce((total, draw) => total + (draw - sum / draws.length) ** 2, 0);
-  return sum - 2 * Math.sqrt(squares);
+  return sum - Math.sqrt(squares);
 }
 
 function headOf({ stampHigh, stampLow, kind, expiryMs }: VersionHead, table: Table): PlacedHead {
