@@ -7060,7 +7060,7 @@ class BucketIndexes {
   async createFrom(name, definition, options) {
     const call = plainCall("read", { type: "createIndex", bucket: this.#bucket, name, ...definition });
     let [index] = (await this.#caller.perform(call, options, ["indexes"])).indexes.map(infoOf);
-    for (let pauseMs = 2;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+    for (let pauseMs = 2;; pauseMs = Math.min(POLL_GROWTH * pauseMs, POLL_MS_MAX)) {
       if (index === undefined)
         throw new NoIndexError(`the index ${JSON.stringify(name)} was dropped during its build`);
       options.onProgress?.(index);
@@ -7096,7 +7096,7 @@ class BucketIndexes {
 function infoOf({ name, definition, prefixes, ...progress }) {
   return { name, ...JSON.parse(definition), prefixes: prefixes.map((prefix) => prefix.slice()), ...progress };
 }
-var POLL_MS_MAX = 500, VERIFY_MS = 3600000;
+var POLL_MS_MAX = 500, POLL_GROWTH = 1.125, VERIFY_MS = 3600000;
 var init_bucket_indexes = __esm(() => {
   init_captured();
   init_codec();
