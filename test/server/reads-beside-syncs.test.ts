@@ -94,6 +94,19 @@ test.each(PLACES)("on %s, a client's reads wait only for its own writes to their
   await cluster.clients.finish(work());
 });
 
+test("reads do not wait for a sync behind the expiry sweep of another bucket's feed", () => {
+  using cluster = new SlowCluster(1, 1, "leader");
+  const reader = cluster.connect(cluster.node);
+  expect(reader.pipeline("BUCKET CREATE feed CHANGES 60000", "USE docs")).toEqual(["OK", "OK"]);
+  for (let round = 0; round < 10; round++) {
+    cluster.beginWrites("log");
+    cluster.settle(SLOW_SYNC_MS / 2);
+    const startMs = cluster.scheduler.nowMs;
+    expect(reader.ask("DBSIZE")).toBe("1");
+    expect(cluster.scheduler.nowMs - startMs).toBeLessThan(SLOW_SYNC_MS / 4);
+  }
+});
+
 test("a query waits for the entry that completes the index of an emptied bucket", () => {
   using cluster = new SlowCluster(1, 1, "leader");
   const { group } = cluster.running[0].lanes[0];
