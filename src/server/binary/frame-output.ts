@@ -11,18 +11,26 @@ import { type BinaryReply, encodeReply, ReplyType } from "../../wire/binary-repl
 import { compressedBody } from "../../wire/body-compression.ts";
 
 const WRITER_BYTES = 16 * 1024;
-const WRITERS_KEPT_MAX = 256;
+/** The replies of a busy turn would make a shorter writer grow again in every turn. */
+const WRITER_BYTES_KEPT = 256 * 1024;
+const POOL_BYTES_MAX = 4 * 1024 * 1024;
 
 export class WriterPool {
   readonly #free: ByteWriter[] = [];
+  #byteCount = 0;
 
   take(): ByteWriter {
-    return this.#free.pop() ?? new ByteWriter(WRITER_BYTES);
+    const writer = this.#free.pop();
+    if (writer === undefined) return new ByteWriter(WRITER_BYTES);
+    this.#byteCount -= writer.bytes.length;
+    return writer;
   }
 
   give(writer: ByteWriter): void {
-    if (this.#free.length >= WRITERS_KEPT_MAX) return;
-    writer.reset(WRITER_BYTES);
+    const { length } = writer.bytes;
+    if (length > WRITER_BYTES_KEPT || this.#byteCount + length > POOL_BYTES_MAX) return;
+    writer.reset();
+    this.#byteCount += length;
     this.#free.push(writer);
   }
 }
