@@ -2285,168 +2285,6 @@ var init_binary_format = __esm(() => {
   GREETING_FRAME_BYTES_MAX = 64 * 1024;
 });
 
-// src/core/bytes/slab-bytes.ts
-function slabBytes(byteCount) {
-  if (byteCount > SLAB_BYTES / 4) {
-    noteAllocated(byteCount);
-    return new Uint8Array(byteCount);
-  }
-  if (usedBytes + byteCount > slab.byteLength) {
-    noteAllocated(SLAB_BYTES);
-    slab = new ArrayBuffer(SLAB_BYTES);
-    usedBytes = 0;
-  }
-  usedBytes += byteCount;
-  return new Uint8Array(slab, usedBytes - byteCount, byteCount);
-}
-function unclearedBytes(byteCount) {
-  if (byteCount <= SLAB_BYTES / 4)
-    return slabBytes(byteCount);
-  noteAllocated(byteCount);
-  const { buffer, byteOffset } = Buffer.allocUnsafeSlow(byteCount);
-  return new Uint8Array(buffer, byteOffset, byteCount);
-}
-
-class Scratch {
-  leftBytes;
-  #byteCount;
-  #buffer = null;
-  constructor(byteCount) {
-    this.leftBytes = this.#byteCount = byteCount;
-  }
-  during(work) {
-    current = this;
-    try {
-      return work();
-    } finally {
-      current = null;
-    }
-  }
-  cut(byteCount) {
-    this.#buffer ??= new ArrayBuffer(this.#byteCount);
-    this.leftBytes -= byteCount;
-    return new Uint8Array(this.#buffer, this.leftBytes, byteCount);
-  }
-  clear() {
-    this.leftBytes = this.#byteCount;
-  }
-  keep() {
-    this.#buffer = null;
-  }
-}
-var SLAB_BYTES, slab, usedBytes = 0, SCRATCH_BYTES, COMMAND_SCRATCH, current = null;
-var init_slab_bytes = __esm(() => {
-  init_allocation();
-  SLAB_BYTES = 16 * 1024;
-  slab = new ArrayBuffer(0);
-  SCRATCH_BYTES = 128 * 1024;
-  COMMAND_SCRATCH = new Scratch(SCRATCH_BYTES);
-});
-
-// src/core/bytes/page-buffer.ts
-class EntryInPlace {
-  bytes;
-  keyStart = 0;
-  keyEnd = 0;
-  valueStart = 0;
-  valueEnd = 0;
-  expiryMs = 0;
-  constructor(bytes) {
-    this.bytes = bytes;
-  }
-  get key() {
-    return this.bytes.subarray(this.keyStart, this.keyEnd);
-  }
-  get value() {
-    return this.bytes.subarray(this.valueStart, this.valueEnd);
-  }
-}
-
-class PageBuffer {
-  count = 0;
-  keys = new Uint8Array(FIRST_BYTES);
-  values = new Uint8Array(FIRST_BYTES);
-  positionStarts = new Uint32Array(FIRST_HITS);
-  valueStarts = new Uint32Array(FIRST_HITS);
-  keyStarts = new Uint32Array(FIRST_HITS);
-  expiries = [];
-  clear() {
-    this.count = 0;
-    if (this.values.length > KEPT_BYTES_MAX)
-      this.values = new Uint8Array(FIRST_BYTES);
-    if (this.keys.length > KEPT_BYTES_MAX)
-      this.keys = new Uint8Array(FIRST_BYTES);
-    return this;
-  }
-  get byteCount() {
-    return this.positionStarts[this.count] + this.valueStarts[this.count];
-  }
-  addPosition(bytes, start, keyStart, end) {
-    const { count } = this;
-    if (count + 1 === this.positionStarts.length) {
-      this.positionStarts = grown(this.positionStarts);
-      this.valueStarts = grown(this.valueStarts);
-      this.keyStarts = grown(this.keyStarts);
-    }
-    const offset = this.positionStarts[count];
-    const last = offset + end - start;
-    if (last > this.keys.length)
-      this.keys = copyWithRoom(this.keys, Math.max(last, 2 * offset));
-    copyBytes(bytes, start, end, this.keys, offset);
-    this.keyStarts[count] = offset + keyStart - start;
-    this.positionStarts[count + 1] = last;
-  }
-  addValue(bytes, start, end, expiryMs) {
-    const offset = this.valueStarts[this.count];
-    const last = offset + end - start + 1;
-    if (last > this.values.length)
-      this.values = copyWithRoom(this.values, Math.max(last, 2 * offset));
-    copyBytes(bytes, start, end, this.values, offset);
-    this.values[last - 1] = 0;
-    this.expiries[this.count] = expiryMs;
-    this.valueStarts[++this.count] = last;
-  }
-  fill(hits) {
-    this.clear();
-    for (const hit of hits) {
-      if (hit instanceof EntryInPlace) {
-        this.addPosition(hit.bytes, hit.keyStart, hit.keyStart, hit.keyEnd);
-        this.addValue(hit.bytes, hit.valueStart, hit.valueEnd, hit.expiryMs);
-      } else {
-        this.addPosition(hit.key, 0, 0, hit.key.length);
-        this.addValue(hit.value, 0, hit.value.length, hit.expiryMs);
-      }
-    }
-    return this;
-  }
-  positionAt(at) {
-    return byteString(this.keys, this.positionStarts[at], this.positionStarts[at + 1]);
-  }
-  keyAt(at) {
-    const start = this.keyStarts[at];
-    const key = new Uint8Array(this.positionStarts[at + 1] - start);
-    copyBytes(this.keys, start, start + key.length, key, 0);
-    return key;
-  }
-  entries() {
-    const { count, valueStarts, expiries } = this;
-    const values = unclearedBytes(valueStarts[count]);
-    copyBytes(this.values, 0, values.length, values, 0);
-    const entries = [];
-    for (let at = 0;at < count; at++) {
-      const value = values.subarray(valueStarts[at], valueStarts[at + 1] - 1);
-      entries.push({ key: this.keyAt(at), value, expiryMs: expiries[at] });
-    }
-    return entries;
-  }
-}
-var KEPT_BYTES_MAX, FIRST_BYTES = 4096, FIRST_HITS = 128;
-var init_page_buffer = __esm(() => {
-  init_bytes();
-  init_slab_bytes();
-  KEPT_BYTES_MAX = 1024 * 1024;
-});
-
 // src/wire/ascii-text.ts
 function asciiText(bytes) {
   if (bytes.length > 24)
@@ -2528,11 +2366,6 @@ function packBytes(into, value) {
   into.bytes[offset] = BIN8;
   into.bytes[offset + 1] = length;
   into.bytes.set(value, offset + 2);
-}
-function packRange(into, bytes, start, end) {
-  lengthHead(into, BIN8, end - start);
-  const offset = into.reserve(end - start);
-  copyBytes(bytes, start, end, into.bytes, offset);
 }
 function packArray(into, count) {
   if (count < 16)
@@ -3612,6 +3445,244 @@ var init_binary_request_format = __esm(() => {
   RequestType = CODEC.numbers;
 });
 
+// src/core/bytes/slab-bytes.ts
+function slabBytes(byteCount) {
+  if (byteCount > SLAB_BYTES / 4) {
+    noteAllocated(byteCount);
+    return new Uint8Array(byteCount);
+  }
+  if (usedBytes + byteCount > slab.byteLength) {
+    noteAllocated(SLAB_BYTES);
+    slab = new ArrayBuffer(SLAB_BYTES);
+    usedBytes = 0;
+  }
+  usedBytes += byteCount;
+  return new Uint8Array(slab, usedBytes - byteCount, byteCount);
+}
+function unclearedBytes(byteCount) {
+  if (byteCount <= SLAB_BYTES / 4)
+    return slabBytes(byteCount);
+  noteAllocated(byteCount);
+  const { buffer, byteOffset } = Buffer.allocUnsafeSlow(byteCount);
+  return new Uint8Array(buffer, byteOffset, byteCount);
+}
+
+class Scratch {
+  leftBytes;
+  #byteCount;
+  #buffer = null;
+  constructor(byteCount) {
+    this.leftBytes = this.#byteCount = byteCount;
+  }
+  during(work) {
+    current = this;
+    try {
+      return work();
+    } finally {
+      current = null;
+    }
+  }
+  cut(byteCount) {
+    this.#buffer ??= new ArrayBuffer(this.#byteCount);
+    this.leftBytes -= byteCount;
+    return new Uint8Array(this.#buffer, this.leftBytes, byteCount);
+  }
+  clear() {
+    this.leftBytes = this.#byteCount;
+  }
+  keep() {
+    this.#buffer = null;
+  }
+}
+var SLAB_BYTES, slab, usedBytes = 0, SCRATCH_BYTES, COMMAND_SCRATCH, current = null;
+var init_slab_bytes = __esm(() => {
+  init_allocation();
+  SLAB_BYTES = 16 * 1024;
+  slab = new ArrayBuffer(0);
+  SCRATCH_BYTES = 128 * 1024;
+  COMMAND_SCRATCH = new Scratch(SCRATCH_BYTES);
+});
+
+// src/core/bytes/page-buffer.ts
+class EntryInPlace {
+  bytes;
+  keyStart = 0;
+  keyEnd = 0;
+  valueStart = 0;
+  valueEnd = 0;
+  expiryMs = 0;
+  constructor(bytes) {
+    this.bytes = bytes;
+  }
+  get key() {
+    return this.bytes.subarray(this.keyStart, this.keyEnd);
+  }
+  get value() {
+    return this.bytes.subarray(this.valueStart, this.valueEnd);
+  }
+}
+
+class PageBuffer {
+  count = 0;
+  keys = new Uint8Array(FIRST_BYTES);
+  values = new Uint8Array(FIRST_BYTES);
+  positionStarts = new Uint32Array(FIRST_HITS);
+  valueStarts = new Uint32Array(FIRST_HITS);
+  keyStarts = new Uint32Array(FIRST_HITS);
+  expiries = [];
+  clear() {
+    this.count = 0;
+    if (this.values.length > KEPT_BYTES_MAX)
+      this.values = new Uint8Array(FIRST_BYTES);
+    if (this.keys.length > KEPT_BYTES_MAX)
+      this.keys = new Uint8Array(FIRST_BYTES);
+    return this;
+  }
+  get byteCount() {
+    return this.positionStarts[this.count] + this.valueStarts[this.count];
+  }
+  addPosition(bytes, start, keyStart, end) {
+    const { count } = this;
+    if (count + 1 === this.positionStarts.length) {
+      this.positionStarts = grown(this.positionStarts);
+      this.valueStarts = grown(this.valueStarts);
+      this.keyStarts = grown(this.keyStarts);
+    }
+    const offset = this.positionStarts[count];
+    const last = offset + end - start;
+    if (last > this.keys.length)
+      this.keys = copyWithRoom(this.keys, Math.max(last, 2 * offset));
+    copyBytes(bytes, start, end, this.keys, offset);
+    this.keyStarts[count] = offset + keyStart - start;
+    this.positionStarts[count + 1] = last;
+  }
+  addValue(bytes, start, end, expiryMs) {
+    const offset = this.valueStarts[this.count];
+    const last = offset + end - start + 1;
+    if (last > this.values.length)
+      this.values = copyWithRoom(this.values, Math.max(last, 2 * offset));
+    copyBytes(bytes, start, end, this.values, offset);
+    this.values[last - 1] = 0;
+    this.expiries[this.count] = expiryMs;
+    this.valueStarts[++this.count] = last;
+  }
+  fill(hits) {
+    this.clear();
+    for (const hit of hits) {
+      if (hit instanceof EntryInPlace) {
+        this.addPosition(hit.bytes, hit.keyStart, hit.keyStart, hit.keyEnd);
+        this.addValue(hit.bytes, hit.valueStart, hit.valueEnd, hit.expiryMs);
+      } else {
+        this.addPosition(hit.key, 0, 0, hit.key.length);
+        this.addValue(hit.value, 0, hit.value.length, hit.expiryMs);
+      }
+    }
+    return this;
+  }
+  positionAt(at) {
+    return byteString(this.keys, this.positionStarts[at], this.positionStarts[at + 1]);
+  }
+  keyAt(at) {
+    const start = this.keyStarts[at];
+    const key = new Uint8Array(this.positionStarts[at + 1] - start);
+    copyBytes(this.keys, start, start + key.length, key, 0);
+    return key;
+  }
+  entries() {
+    const { count, valueStarts, expiries } = this;
+    const values = unclearedBytes(valueStarts[count]);
+    copyBytes(this.values, 0, values.length, values, 0);
+    const entries = [];
+    for (let at = 0;at < count; at++) {
+      const value = values.subarray(valueStarts[at], valueStarts[at + 1] - 1);
+      entries.push({ key: this.keyAt(at), value, expiryMs: expiries[at] });
+    }
+    return entries;
+  }
+}
+var KEPT_BYTES_MAX, FIRST_BYTES = 4096, FIRST_HITS = 128;
+var init_page_buffer = __esm(() => {
+  init_bytes();
+  init_slab_bytes();
+  KEPT_BYTES_MAX = 1024 * 1024;
+});
+
+// src/wire/found-format.ts
+class PackedFound {
+  type = "found";
+  body;
+  #decoded = null;
+  constructor(body) {
+    this.body = body;
+  }
+  get entries() {
+    return this.#fields().entries;
+  }
+  get cursor() {
+    return this.#fields().cursor;
+  }
+  get index() {
+    return this.#fields().index;
+  }
+  #fields() {
+    if (this.#decoded !== null)
+      return this.#decoded;
+    const from = new PackReader().over(this.body);
+    const decoded = FOUND.read(from);
+    from.finish();
+    this.#decoded = decoded;
+    return decoded;
+  }
+}
+function readHit(from) {
+  const extra = openFields(from, FIELD_COUNT);
+  const hit = readInPlace(from);
+  closeFields(from, extra);
+  return hit;
+}
+function readInPlace(from) {
+  const hit = new EntryInPlace(from.source);
+  hit.keyStart = from.skipBytes();
+  hit.keyEnd = from.offset;
+  hit.expiryMs = from.count();
+  hit.valueStart = from.skipBytes();
+  hit.valueEnd = from.offset;
+  return hit;
+}
+var FIELD_COUNT = 3, FIRST_BYTE, optionalText, FOUND;
+var init_found_format = __esm(() => {
+  init_page_buffer();
+  init_message_pack();
+  init_pack_fields();
+  FIRST_BYTE = 144 | FIELD_COUNT;
+  optionalText = orNil(text3(1024 * 1024));
+  FOUND = {
+    write(into, reply) {
+      if (reply instanceof PackedFound)
+        return into.raw(reply.body);
+      packArray(into, FIELD_COUNT);
+      packArray(into, reply.entries.length);
+      for (const { key, expiryMs, value } of reply.entries) {
+        packArray(into, FIELD_COUNT);
+        packBytes(into, key);
+        packInteger2(into, expiryMs);
+        packBytes(into, value);
+      }
+      optionalText.write(into, reply.cursor);
+      optionalText.write(into, reply.index);
+    },
+    read(from) {
+      const extra = openFields(from, FIELD_COUNT);
+      const entries = [];
+      for (let left = from.array(U32_MAX);left > 0; left--)
+        entries.push(readHit(from));
+      const reply = { type: "found", entries, cursor: optionalText.read(from), index: optionalText.read(from) };
+      closeFields(from, extra);
+      return reply;
+    }
+  };
+});
+
 // src/core/key-types.ts
 function withKeyType(entry, keyType) {
   return keyType === undefined ? entry : { ...entry, keyType };
@@ -3661,6 +3732,13 @@ function resultAt(depth) {
     }
   };
 }
+function readEntry(from, extra) {
+  const plain = { key: from.bytes(), expiryMs: from.count(), value: from.bytes() };
+  const past = extra >= 2 ? { version: from.unsigned(), change: CHANGES[from.count()] ?? null } : null;
+  const keyType = extra >= 3 ? optional(collectionType).read(from) : undefined;
+  closeFields(from, past === null ? extra : Math.max(0, extra - 3));
+  return past === null ? plain : withKeyType({ ...plain, ...past }, keyType);
+}
 function encodeReply(reply, into) {
   if (reply.type === "value")
     VALUE.write(into, reply);
@@ -3681,11 +3759,11 @@ function isLastReply(reply) {
 function messageCredits(payload) {
   return MESSAGE_CREDITS + payload.length;
 }
-var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entries, hits, bucket3, figureFields, figure, compression, shardCount, layout, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC2, ReplyType, MESSAGE_CREDITS = 64;
+var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entry, entries, scannedEntries, bucket3, figureFields, figure, compression, shardCount, layout, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC2, ReplyType, MESSAGE_CREDITS = 64;
 var init_binary_reply_format = __esm(() => {
-  init_page_buffer();
   init_errors();
   init_binary_request_format();
+  init_found_format();
   init_message_pack();
   init_pack_fields();
   init_queue_format();
@@ -3758,7 +3836,7 @@ var init_binary_reply_format = __esm(() => {
     }
   };
   results = listOf(resultAt(0));
-  entries = listOf({
+  entry = {
     write(into, { key, expiryMs, value, version, change = null, keyType }) {
       packArray(into, keyType !== undefined ? 6 : version === undefined ? 3 : 5);
       packBytes(into, key);
@@ -3771,39 +3849,14 @@ var init_binary_reply_format = __esm(() => {
       if (keyType !== undefined)
         collectionType.write(into, keyType);
     },
+    read: (from) => readEntry(from, openFields(from, 3))
+  };
+  entries = listOf(entry);
+  scannedEntries = listOf({
+    write: entry.write,
     read(from) {
       const extra = openFields(from, 3);
-      const entry = { key: from.bytes(), expiryMs: from.count(), value: from.bytes() };
-      const past = extra >= 2 ? { version: from.unsigned(), change: CHANGES[from.count()] ?? null } : null;
-      const keyType = extra >= 3 ? optional(collectionType).read(from) : undefined;
-      closeFields(from, past === null ? extra : Math.max(0, extra - 3));
-      return past === null ? entry : withKeyType({ ...entry, ...past }, keyType);
-    }
-  });
-  hits = listOf({
-    write(into, hit) {
-      const isInPlace = hit instanceof EntryInPlace;
-      packArray(into, 3);
-      if (isInPlace)
-        packRange(into, hit.bytes, hit.keyStart, hit.keyEnd);
-      else
-        packBytes(into, hit.key);
-      packInteger2(into, hit.expiryMs);
-      if (isInPlace)
-        packRange(into, hit.bytes, hit.valueStart, hit.valueEnd);
-      else
-        packBytes(into, hit.value);
-    },
-    read(from) {
-      const extra = openFields(from, 3);
-      const hit = new EntryInPlace(from.source);
-      hit.keyStart = from.skipBytes();
-      hit.keyEnd = from.offset;
-      hit.expiryMs = from.count();
-      hit.valueStart = from.skipBytes();
-      hit.valueEnd = from.offset;
-      closeFields(from, extra);
-      return hit;
+      return extra === 0 ? readInPlace(from) : readEntry(from, extra);
     }
   });
   bucket3 = {
@@ -3930,7 +3983,7 @@ var init_binary_reply_format = __esm(() => {
         ...{ missing: count, stale: count, duplicates: count, faultyKey: orNil(bytes2) }
       }
     ],
-    found: [170, { entries: hits, cursor: orNil(words), index: orNil(words) }],
+    found: [170, FOUND],
     counted: [171, { count, index: orNil(words) }],
     neighbours: [
       172,
@@ -3945,7 +3998,7 @@ var init_binary_reply_format = __esm(() => {
     ],
     pong: [130, {}],
     results: [137, { results }],
-    page: [138, { isLast: bool, entries }],
+    page: [138, { isLast: bool, entries: scannedEntries }],
     buckets: [139, { buckets: listOf(bucket3), layouts: optional(listOf(layout)) }],
     session: [140, { session: count }],
     topology: [141, TOPOLOGY],
@@ -6186,11 +6239,11 @@ function scoreOfText(text) {
 }
 
 // src/client/scan.ts
-async function* scanPages(caller, request, options) {
+async function* scanPages(caller, request, options, decode) {
   const walk = new Walk(caller, request, options);
   try {
     for (let page = await walk.next();page !== null; page = await walk.next()) {
-      yield page.entries.map(withOwnKey);
+      yield decode?.(page.entries) ?? page.entries.map(withOwnKey);
     }
   } finally {
     walk.end();
@@ -7111,6 +7164,16 @@ var init_bucket_indexes = __esm(() => {
 function keyOf(entry) {
   return "keyBytes" in entry ? entry.keyBytes : entry.key;
 }
+function receivedEntries(entries, values, keysOnly) {
+  return storedEntries(PAGE.fill(entries), values, keysOnly);
+}
+function scannedJson(entries) {
+  if (entries.some(({ keyType }) => keyType !== undefined))
+    return null;
+  const parsed = parsedEntries(PAGE.fill(entries));
+  PAGE.clear();
+  return parsed;
+}
 function storedEntries(page, values, keysOnly) {
   const entries = (values.isPlainJson && !keysOnly ? parsedEntries(page) : null) ?? page.entries();
   page.clear();
@@ -7142,18 +7205,21 @@ function isAscii(bytes) {
     allBits |= bytes[i];
   return allBits < 128;
 }
+var PAGE;
 var init_stored_page = __esm(() => {
   init_bytes();
+  init_page_buffer();
   init_exact_json();
   init_codec();
   init_keys();
+  PAGE = new PageBuffer;
 });
 
 // src/client/find/found-pages.ts
 async function fetchFound(calls, values, options, unsent) {
   const query = { type: "find", ...wireOptions(options), ...unsent };
   const { entries, cursor, index } = await calls.query(query, options, "found");
-  return { entries: storedEntries(PAGE.fill(entries), values, options.keysOnly === true), cursor, index };
+  return { entries: receivedEntries(entries, values, options.keysOnly === true), cursor, index };
 }
 async function* loopPages(fetch, options) {
   let { limit: left = Number.MAX_SAFE_INTEGER, after, offset } = options;
@@ -7180,13 +7246,11 @@ function withoutRepeats(fetch) {
 function withoutIndex(where) {
   return { $not: { $not: where } };
 }
-var LOOP_ENTRIES_MIN = 128, LOOP_ENTRIES_MAX = 2048, PAGE;
+var LOOP_ENTRIES_MIN = 128, LOOP_ENTRIES_MAX = 2048;
 var init_found_pages = __esm(() => {
   init_bytes();
-  init_page_buffer();
   init_query_json();
   init_stored_page();
-  PAGE = new PageBuffer;
 });
 
 // src/client/read-many.ts
@@ -7235,6 +7299,9 @@ var init_read_many = __esm(() => {
 });
 
 // src/client/ranges.ts
+function decoderFor(values, { keysOnly, versions }) {
+  return values.isPlainJson && keysOnly !== true && versions !== true ? scannedJson : undefined;
+}
 function keyEntry(values, { key, expiryMs, keyType }) {
   return withKeyType({ key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs) }, keyType);
 }
@@ -7258,6 +7325,8 @@ function scanEntries(pages, values, given) {
   };
   const nextEntry = () => {
     const stored = page[place++];
+    if ("keyBytes" in stored)
+      return stored;
     if (keysOnly)
       return keyEntry(values, stored);
     const value = decodedValue(values, stored);
@@ -7273,7 +7342,7 @@ function scanEntries(pages, values, given) {
     if (versions && keysOnly)
       throw new InvalidArgumentError("keysOnly or versions, not both");
     try {
-      for await (page of pages(options))
+      for await (page of pages(options, decoderFor(values, options)))
         for (place = 0;place < page.length; )
           yield nextEntry();
     } catch (cause) {
@@ -7331,11 +7400,14 @@ async function scanPage(pages, values, given) {
       range.start = concatBytes([last, Uint8Array.of(0)]);
   }
   const entries = [];
-  for await (const page of pages({ ...options, ...range, limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) })) {
+  const scan = { ...options, ...range, limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) };
+  for await (const page of pages(scan, decoderFor(values, options))) {
     for (const entry of page) {
       if (entries.length === limit)
         return { entries, cursor: cursorOf(entries.at(-1).keyBytes, isReverse) };
-      if (options.keysOnly === true)
+      if ("keyBytes" in entry)
+        entries.push(entry);
+      else if (options.keysOnly === true)
         entries.push(keyEntry(values, entry));
       else {
         const value = decodedValue(values, entry);
@@ -7416,6 +7488,7 @@ var init_ranges = __esm(() => {
   init_murmur3();
   init_note_format();
   init_errors2();
+  init_stored_page();
   init_keys();
   init_known_options();
   init_read_many();
@@ -9616,12 +9689,12 @@ var init_bucket = __esm(() => {
       return reply.type === "absent" ? undefined : decodeJson(reply.value);
     }
     scan(options = {}) {
-      const plain = (range) => this.pages(range);
+      const plain = this.pages.bind(this);
       const versioned = (range) => versionedPages(this.calls, plain, range);
       return scanEntries(options?.versions === true ? versioned : plain, this.values, options);
     }
     scanPage(options = {}) {
-      return this.calls.whole(options, (options) => scanPage((range) => this.pages(range), this.values, options));
+      return this.calls.whole(options, (options) => scanPage(this.pages.bind(this), this.values, options));
     }
     count(options = {}) {
       return this.calls.whole(options, (options) => countKeys(this.calls, (range) => this.pages(range), options));
@@ -9637,8 +9710,8 @@ var init_bucket = __esm(() => {
     changes(from, to = Date.now(), options = {}) {
       return differences(this.calls, this.values, captured(from), captured(to), captured(options));
     }
-    pages(options) {
-      return scanPages(this.calls.caller, this.calls.scanRequest(options), options);
+    pages(options, decode) {
+      return scanPages(this.calls.caller, this.calls.scanRequest(options), options, decode);
     }
     get ledger() {
       return new BucketLedger(this.calls, this.values);

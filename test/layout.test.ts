@@ -45,7 +45,8 @@ const ARROWS = listsOf({
   raft: "core",
   "json-schema": "core",
   proofs: "",
-  bridge: "engine/memtable indexing record core",
+  // A shard writes the page of a query in the form that the client gets.
+  bridge: "engine/memtable wire/found-format.ts indexing record core",
   shard: "indexing keys bridge record engine core env-interfaces",
   wire: "record core",
   // Of the engine, the cluster imports only the memtable.

@@ -24,16 +24,20 @@ const PAGES_AHEAD = 2;
 type AnyScan = ScanRequest | ScanAtRequest;
 type Page = Extract<BinaryReply, { type: "page" }>;
 
+/** Finishes all entries of a page at once. Null leaves them as they are stored. */
+export type PageDecoder<Decoded> = (entries: readonly ScanReplyEntry[]) => readonly Decoded[] | null;
+
 /** Each key is a copy; values may be views of a frame. */
-export async function* scanPages(
+export async function* scanPages<Decoded = never>(
   caller: RetryingCaller,
   request: AnyScan,
   options: ScanOptions,
-): AsyncGenerator<readonly ScanReplyEntry[], void, undefined> {
+  decode?: PageDecoder<Decoded>,
+): AsyncGenerator<readonly (ScanReplyEntry | Decoded)[], void, undefined> {
   const walk = new Walk(caller, request, options);
   try {
     for (let page = await walk.next(); page !== null; page = await walk.next()) {
-      yield page.entries.map(withOwnKey);
+      yield decode?.(page.entries) ?? page.entries.map(withOwnKey);
     }
   } finally {
     walk.end();

@@ -71,7 +71,11 @@ export function list<Value>(field: Field<Value>, leastBytes: number): Field<read
       into.u32(values.length);
       for (const value of values) field.write(value, into);
     },
-    read: (from) => Array.from({ length: from.count(leastBytes) }, () => field.read(from)),
+    read(from) {
+      const values: Value[] = [];
+      for (let left = from.count(leastBytes); left > 0; left--) values.push(field.read(from));
+      return values;
+    },
   };
 }
 

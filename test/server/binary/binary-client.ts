@@ -19,6 +19,7 @@ import {
 import { expand } from "../../../src/wire/body-compression.ts";
 import { PackReader } from "../../../src/wire/message-pack.ts";
 import { RawClient } from "../started-port.ts";
+import { withPlainEntries } from "../../wire/find-samples.ts";
 
 export interface Received {
   readonly id: number;
@@ -127,7 +128,7 @@ export class BinaryClient {
       const { type, requestId: id, isCompressed } = frame;
       const reply = decodeReply(type, new PackReader().over(isCompressed ? this.#expanded(frame.body) : frame.body));
       if (reply === null) throw new Error(`a reply of unknown type ${type}`);
-      this.received.push({ id, reply, wasCompressed: isCompressed });
+      this.received.push({ id, reply: withPlainEntries(reply), wasCompressed: isCompressed });
     }
   }
 

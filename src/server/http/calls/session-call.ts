@@ -4,12 +4,12 @@
  * promise, so a defect there stops the node as anywhere else. Main thread only.
  */
 import { noteAllocated } from "../../../core/bytes/allocation.ts";
-import { EntryInPlace } from "../../../core/bytes/page-buffer.ts";
 import type { EnvelopeError } from "../../../core/errors.ts";
 import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import { NO_REQUEST } from "../../../wire/binary-format.ts";
 import type { ErrorReply } from "../../../wire/binary-messages.ts";
 import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
+import { plainFound } from "../../../wire/found-format.ts";
 import type { BinaryRequest } from "../../../wire/binary-request-format.ts";
 import type { ConnectionLogin } from "../../access/connection-login.ts";
 import type { BinaryPort } from "../../binary/binary-connection.ts";
@@ -152,8 +152,9 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     return this.#share;
   }
 
-  reply(_id: number, reply: BinaryReply): void {
+  reply(_id: number, given: BinaryReply): void {
     if (this.#state === "ended") return;
+    const reply = given.type === "found" ? plainFound(given) : given;
     const { traffic } = this.#port;
     if (reply.type === "error") traffic.noteError(errorReply(reply.code, ""));
     const byteCount = bytesIn(reply);
@@ -220,9 +221,6 @@ function copied<Part>(part: Part, values: LongValues, field = ""): Part {
   if (typeof part !== "object" || part === null) return part;
   if (part instanceof Uint8Array)
     return (field === "value" || field === "previous" ? values.hold(part) : new Uint8Array(part)) as Part;
-  // Its own fields are only offsets into the whole page.
-  if (part instanceof EntryInPlace)
-    return copied({ key: part.key, value: part.value, expiryMs: part.expiryMs }, values) as Part;
   if (Array.isArray(part)) return part.map((inner) => copied(inner, values)) as Part;
   return Object.fromEntries(Object.entries(part).map(([name, inner]) => [name, copied(inner, values, name)])) as Part;
 }

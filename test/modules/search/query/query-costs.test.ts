@@ -2,10 +2,13 @@
 import { heapStats } from "bun:jsc";
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { connect } from "../../../../src/client.ts";
+import { Values } from "../../../../src/client/values.ts";
 import { PageBuffer } from "../../../../src/core/bytes/page-buffer.ts";
 import { ShardIndexes } from "../../../../src/modules/search/shard/shard-indexes.ts";
+import { Exchange } from "../../../../src/server/http/exchange.ts";
 import { TurnShares } from "../../../../src/server/port/turn-shares.ts";
 import { setWaitingCheck } from "../../../../src/shard/store/step-timer.ts";
+import { VersionStore } from "../../../../src/shard/store/version-store.ts";
 import { serve } from "../../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../../cli/run-main.ts";
 import { longTest } from "../../../scale.ts";
@@ -84,6 +87,63 @@ longTest.each([
       expect([steps.length, lookUpCount]).toEqual([stepCount, 20 + stepCount]);
     }
     await db.server.ask("FLUSH");
+  }
+});
+
+test("a repeated page does not search for stray and wide documents, and finds those that are written later", async () => {
+  await using db = await shop(100);
+  const newest = async () => (await db.remote.find(PAGE)).entries[0].key;
+  const cursorsOfPage = async () => {
+    using cursors = spyOn(VersionStore.prototype, "cursor");
+    expect(await newest()).toBe("k10099");
+    return cursors.mock.calls.length;
+  };
+  expect([await cursorsOfPage(), await cursorsOfPage()]).toEqual([2, 1]);
+  const wide = Array.from({ length: 300 }, (_, n) => 1000 + n);
+  for (const at of ["late", wide, "later"]) {
+    await db.embedded.put("unusual", { user: 1, at });
+    expect(await newest()).toBe("unusual");
+    await db.embedded.delete("unusual");
+    expect([await newest(), await newest()]).toEqual(["k10099", "k10099"]);
+  }
+});
+
+test("a page over HTTP counts each of its bytes once", async () => {
+  await using db = await shop(200);
+  using exchanges = spyOn(Exchange.prototype, "checkLength");
+  const request = { method: "POST", headers: { "content-type": "application/json" }, body: '{"limit":200}' };
+  const text = await (await fetch(`http://${db.server.http}/v1/buckets/orders/find`, request)).text();
+  expect(JSON.parse(text).entries).toHaveLength(200);
+  expect(exchanges.mock.contexts[0].resultBytes).toBeWithin(text.length / 4, text.length);
+});
+
+test("a scan decodes a page of JSON at once, and otherwise fails only at the entry that is no JSON", async () => {
+  await using db = await shop(30);
+  await db.embedded.put("k10003é", "ü\0", { expiresAt: new Date(4e12) });
+  await db.server.ask("USE", "orders");
+  const scanned = async (bucket) => {
+    const entries = [];
+    const failure = await (async () => {
+      for await (const entry of bucket.scan()) entries.push(entry);
+    })().catch(({ code }) => code);
+    return { entries, failure, page: await bucket.scanPage({ limit: 10 }) };
+  };
+  const decodedAlone = async () => {
+    using decode = spyOn(Values.prototype, "decode");
+    await scanned(db.remote);
+    return decode.mock.calls.length;
+  };
+  expect(await decodedAlone()).toBe(0);
+  for (const [command, count, failure] of [
+    ["PING", 31],
+    ["HSET k10020h a 1", 32],
+    ["SET k10010x 1\x002", 12, "NOT_JSON"],
+    ["SET k10010x [1", 12, "NOT_JSON"],
+  ]) {
+    await db.server.ask(...command.split(" "));
+    const remote = await scanned(db.remote);
+    expect([remote.entries.length, remote.failure]).toEqual([count, failure]);
+    expect(remote).toEqual(await scanned(db.embedded));
   }
 });
 
