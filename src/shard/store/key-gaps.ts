@@ -103,10 +103,10 @@ export class KeyGaps {
   split(bucket: number, keyBytes: Uint8Array, keyStart: number, keyEnd: number): void {
     const gaps = this.#buckets.get(bucket);
     if (gaps === undefined) return;
-    const key = keyBytes.subarray(keyStart, keyEnd);
-    const place = firstEndingAfter(gaps, key);
+    const place = firstEndingAfter(gaps, keyBytes, keyStart, keyEnd);
     const gap = gaps[place];
-    if (gap === undefined || compareBytes(gap.low, key) > 0) return;
+    if (gap === undefined || isAboveKey(gap.low, keyBytes, keyStart, keyEnd)) return;
+    const key = keyBytes.subarray(keyStart, keyEnd);
     const worth = gap.worth / 2;
     const parts = [
       { ...gap, worth, high: new Uint8Array(key) },
@@ -167,15 +167,22 @@ export class KeyGaps {
   }
 }
 
-function firstEndingAfter(gaps: readonly Gap[], key: Uint8Array): number {
+function firstEndingAfter(gaps: readonly Gap[], key: Uint8Array, start = 0, end = key.length): number {
   let low = 0;
   let high = gaps.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (compareBytes(gaps[middle]!.high, key) <= 0) low = middle + 1;
-    else high = middle;
+    if (isAboveKey(gaps[middle]!.high, key, start, end)) high = middle;
+    else low = middle + 1;
   }
   return low;
+}
+
+/** It compares in place, because a view of each written key would cost more than the search. */
+function isAboveKey(bound: Uint8Array, key: Uint8Array, start: number, end: number): boolean {
+  const limit = Math.min(bound.length, end - start);
+  for (let i = 0; i < limit; i++) if (bound[i] !== key[start + i]) return bound[i]! > key[start + i]!;
+  return bound.length > end - start;
 }
 
 /** The part of a store that a walk uses. */
