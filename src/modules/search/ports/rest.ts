@@ -4,6 +4,7 @@ import { parseExact } from "../../../core/text/exact-json.ts";
 import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
 import { packVector } from "../../../wire/find-request-format.ts";
 import { OPERATORS } from "../query/where.ts";
+import { LIMIT_MAX } from "../query/planner.ts";
 import { askAbout, parsedIndex } from "./http-calls.ts";
 import { TIMEOUT } from "../../../server/http/json-operations.ts";
 import { bytesFields, bytesFrom, bytesJson } from "../../../server/http/json-values.ts";
@@ -106,7 +107,7 @@ export const FIND_ROUTES: readonly Route[] = [
       orderBy: z.string().optional(),
       reverse: z.boolean().optional(),
       includeMissing: z.boolean().optional().describe("Also returns values without the field of orderBy, last."),
-      limit: z.int().min(1).optional().describe("Default: 100."),
+      limit: z.int().min(1).optional().describe(`Default: 100. At most ${LIMIT_MAX}.`),
       offset: z.int().min(0).optional().describe("Skips so many matches. It is refused beside a cursor."),
       after: z.string().nullable().optional().describe("The cursor of the previous page."),
       keysOnly: z.boolean().optional(),
