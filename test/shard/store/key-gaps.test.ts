@@ -1,5 +1,5 @@
 /** Scans that pass known gaps see what a model sees, and the polls of a queue skip few keys. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
 import { ZERO_STAMP } from "../../../src/core/stamp.ts";
@@ -127,4 +127,16 @@ test("a move that has failed among dead keys leaves no gap over visible ones", (
   walk.begin(EMPTY_BYTES, true);
   walk.end();
   expect(gaps.endOf(BUCKET, utf8(keyOf(0)), at, true)).toBeNull();
+});
+
+test("a write outside the gaps of its bucket makes no view of its key", () => {
+  const gaps = new KeyGaps();
+  const at = { stamp: ZERO_STAMP, nowMs: 0 };
+  gaps.offer(BUCKET, at, utf8("c"), utf8("e"));
+  const keys = utf8("zbzezd");
+  using views = spyOn(keys, "subarray");
+  for (const start of [1, 3]) gaps.split(BUCKET, keys, start, start + 1);
+  expect([views.mock.calls.length, text(gaps.endOf(BUCKET, utf8("c"), at, true))]).toEqual([0, "e"]);
+  gaps.split(BUCKET, keys, 5, 6);
+  expect(text(gaps.endOf(BUCKET, utf8("c"), at, true))).toBe("d");
 });
