@@ -12,8 +12,6 @@ import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 
 const NAME_BYTES_MAX = 255;
 export const INVALID_BUCKET = invalidArgument("invalid bucket name");
-/** These need no normalization and no encoding, which would cost more than the check of a short request. */
-const USUAL_NAME = /^\w[\w.:-]{0,254}$/;
 const FORBIDDEN = /[/\p{Cc}]/u;
 
 /** The name, or null if it is invalid. */
@@ -24,7 +22,6 @@ export function bucketName(bytes: Uint8Array): string | null {
 
 /** The same for a name that is already text. */
 export function isBucketName(name: string): boolean {
-  if (USUAL_NAME.test(name)) return true;
   if (name === "" || name === "." || name === "..") return false;
   const isSafe = name.isWellFormed() && !FORBIDDEN.test(name) && name.normalize("NFC") === name;
   return isSafe && utf8(name).length <= NAME_BYTES_MAX;
