@@ -6,7 +6,7 @@
  *   hit     [key bin, expiryMs, value bin]
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { EntryInPlace, type PageBuffer, type PageEntry } from "../core/bytes/page-buffer.ts";
+import { EntryInPlace, type Found, type PageBuffer, type PageEntry } from "../core/bytes/page-buffer.ts";
 import { PackReader, packArray, packBytes, packInteger, packRange } from "./message-pack.ts";
 import { closeFields, openFields, orNil, type Packed, text, U32_MAX } from "./pack-fields.ts";
 
@@ -16,20 +16,11 @@ const FIRST_BYTE = 0x90 | FIELD_COUNT;
 
 const optionalText = orNil(text(1024 * 1024));
 
-export interface FoundReply {
-  readonly type: "found";
-  readonly entries: readonly PageEntry[];
-  /** Null on the last page. */
-  readonly cursor: string | null;
-  /** Null if the keys were scanned. */
-  readonly index: string | null;
-}
-
 /** A page that is still encoded. It is decoded at the first use of a field, which throws PROTOCOL if it is invalid. */
-export class PackedFound implements FoundReply {
+export class PackedFound implements Found {
   readonly type = "found";
   readonly body: Uint8Array;
-  #decoded: FoundReply | null = null;
+  #decoded: Found | null = null;
 
   constructor(body: Uint8Array) {
     this.body = body;
@@ -47,7 +38,7 @@ export class PackedFound implements FoundReply {
     return this.#fields().index;
   }
 
-  #fields(): FoundReply {
+  #fields(): Found {
     if (this.#decoded !== null) return this.#decoded;
     const from = new PackReader().over(this.body);
     const decoded = FOUND.read(from);
@@ -58,7 +49,7 @@ export class PackedFound implements FoundReply {
 }
 
 /** The same page as plain objects, whose own fields are just its content. */
-export function plainFound({ type, entries, cursor, index }: FoundReply): FoundReply {
+export function plainFound({ type, entries, cursor, index }: Found): Found {
   return { type, entries: entries.map(({ key, expiryMs, value }) => ({ key, expiryMs, value })), cursor, index };
 }
 
@@ -67,7 +58,7 @@ export function isPackedPage(bytes: Uint8Array): boolean {
   return bytes[0] === FIRST_BYTE;
 }
 
-export const FOUND: Packed<FoundReply> = {
+export const FOUND: Packed<Found> = {
   write(into, reply) {
     if (reply instanceof PackedFound) return into.raw(reply.body);
     packArray(into, FIELD_COUNT);
