@@ -86,7 +86,7 @@ export class CollectionCalls<T> {
       return this.#write(name, before, this.#options, args);
     };
     if (encoded.every((value) => value instanceof Uint8Array)) return await send(encoded);
-    return await this.whole(async () => send(await Promise.all(encoded)));
+    return await this.#calls.wholeWrite(this.#options, async () => send(await Promise.all(encoded)));
   }
 
   whole<Result>(steps: () => Promise<Result>): Promise<Result> {

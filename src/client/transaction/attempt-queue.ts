@@ -26,9 +26,13 @@ export class AttemptQueue<T> implements TransactionQueue<T> {
     const { transaction } = this.#attempt.head;
     const head = newJobHead(options);
     const encoded = values.encode(value);
-    const jobs = [{ ...head, value: encoded instanceof Promise ? await encoded : encoded }];
-    const fields = { type: "addJobs", once: null, transaction, attempts, jobs } as const;
-    const { flags } = await this.#ask(fields, "jobs", () => undefined);
+    const send = (stored: Uint8Array): Promise<ReplyOf<"jobs">> => {
+      const jobs = [{ ...head, value: stored }];
+      return this.#ask({ type: "addJobs", once: null, transaction, attempts, jobs }, "jobs", () => undefined);
+    };
+    const { flags } = await (encoded instanceof Promise
+      ? this.#attempt.writing(() => encoded.then(send))
+      : send(encoded));
     return flags[0] ? head.name : null;
   }
 
@@ -60,7 +64,7 @@ export class AttemptQueue<T> implements TransactionQueue<T> {
   ): Promise<ReplyOf<Type>> {
     const calls = this.#calls;
     const attempt = this.#attempt;
-    attempt.hasWritten = true;
+    attempt.noteWrite(calls.bucket);
     return attempt.inOrder(async () => {
       const reply = await calls.inBucket({}, () => attempt.reply(calls.request(fields, 0), type));
       check(reply);

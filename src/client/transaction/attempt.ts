@@ -2,6 +2,10 @@
  * One run of a transaction's function. The transaction lives at one node, so all requests use one channel. They are
  * sent one at a time, in the order of the calls; operations on one bucket that wait together share a request. The first
  * request that fails ends the attempt, even if the function catches the error.
+ *
+ * A call that comes after the function has ended is refused. A late write shows a forgotten `await`, and the other
+ * writes would commit without it, so it also prevents the commit. A late read does not, because it may be a prefetch or
+ * the loser of a race.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { STEP_OPERATIONS_MAX } from "../../wire/binary-format.ts";
@@ -18,6 +22,8 @@ import { errorFrom, type Outcome } from "../transport/retry-policy.ts";
 /** Operations share a request up to this size, which every node accepts. */
 const STEP_BYTES_MAX = 64 * 1024;
 const RATE_PAUSE_MS = 50;
+/** Saved before a test framework replaces it. The frameworks mark their fakes, which may never call back. */
+const NEXT_TICK = Object.hasOwn(process.nextTick, "clock") ? null : process.nextTick;
 
 /** Operations that have not been sent, and the promise of their replies. */
 interface OpenStep {
@@ -32,7 +38,9 @@ export class TransactionAttempt {
   /** The fields that all its requests have. */
   readonly head: { readonly deadlineMs: 0; readonly transaction: number };
   failure: EnvelopeError | null = null;
-  hasWritten = false;
+  readonly writtenBuckets = new Set<string>();
+  /** Set by a write that the function has not awaited, and that is therefore missing from the attempt. */
+  lateWrite: EnvelopeError | null = null;
   /** Each is called when the attempt has ended. An unknown outcome counts as no commit. */
   readonly onEnd: ((isCommitted: boolean) => void)[] = [];
   readonly #traceparent: ReplySink["traceparent"];
@@ -40,12 +48,41 @@ export class TransactionAttempt {
   #last: Promise<unknown> = Promise.resolve();
   #open: OpenStep | null = null;
   #isClosed = false;
+  /** The writes of several steps that have not ended. These promises never reject. */
+  readonly #openWrites = new Set<Promise<unknown>>();
 
   constructor(channel: Channel, transaction: number, traceparent: ReplySink["traceparent"], openCalls: OpenCalls) {
     this.#openCalls = openCalls;
     this.#traceparent = traceparent;
     this.channel = channel;
     this.head = { deadlineMs: 0, transaction };
+  }
+
+  get hasWritten(): boolean {
+    return this.writtenBuckets.size > 0;
+  }
+
+  /** Call this before each request that writes. */
+  noteWrite(bucket: string): void {
+    if (this.#isClosed) this.#noteLateWrite();
+    else this.writtenBuckets.add(bucket);
+  }
+
+  /** Runs a write that reads or waits first. It is late if it fails after the function has ended. */
+  writing<Result>(steps: () => Promise<Result>): Promise<Result> {
+    if (this.#isClosed) this.#noteLateWrite();
+    const result = steps();
+    const ended: Promise<unknown> = result
+      .catch(() => this.#isClosed && this.#noteLateWrite())
+      .then(() => this.#openWrites.delete(ended));
+    this.#openWrites.add(ended);
+    return result;
+  }
+
+  #noteLateWrite(): void {
+    this.lateWrite ??= new InvalidArgumentError(
+      "a write through tx came after the transaction's function had returned, so an await is missing, as in forEach(async …) or before a helper; nothing was done",
+    );
   }
 
   async operate(bucket: string, operation: KeyOperation): Promise<OperationReply> {
@@ -71,11 +108,14 @@ export class TransactionAttempt {
     return this.inOrder(() => this.reply(request, type));
   }
 
-  /** Refuses further calls, and waits for those that the function did not await. */
+  /** Refuses further calls, and waits for those that the function did not await, and for the code that follows them. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#open = null;
     await this.#last;
+    if (this.#openWrites.size > 0) await Promise.all(this.#openWrites);
+    // A tick that a microtask asks for runs when there are no more microtasks, and before any timer or socket.
+    if (NEXT_TICK !== null) await new Promise<void>((resolve) => NEXT_TICK(resolve));
   }
 
   /** Rolls back while the function is still running. */

@@ -41,6 +41,8 @@ async function send(
   deadline: CallDeadline,
 ): Promise<EnvelopeError | null> {
   if (deadline.over !== null) return deadlineError(deadline, false, null);
+  // The write may have come during the wait for a session.
+  if (attempt.lateWrite !== null) return attempt.lateWrite;
   const sent = attempt.send({ type: "commit", ...attempt.head, once: claim?.once ?? null });
   const outcome = (await deadline.race(sent)) ?? (await lateOutcome(sent, deadline));
   if (outcome instanceof EnvelopeError) return outcome;

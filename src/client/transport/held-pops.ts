@@ -2,6 +2,7 @@
  * The pops that are held back while a read finds out whether their queue is empty. Any other call on their key sends
  * them first, so calls that are not awaited keep their order.
  */
+import { AsyncResource } from "node:async_hooks";
 import { byteString } from "../../core/bytes/bytes.ts";
 
 export class HeldPops {
@@ -10,7 +11,10 @@ export class HeldPops {
   #isLooking = false;
 
   /** Returns the function that withdraws the pop. */
-  hold(key: Uint8Array, send: () => void): () => void {
+  hold(key: Uint8Array, pop: () => void): () => void {
+    // The pop belongs to the code that has made it, and not to the call that happens to release it.
+    const origin = new AsyncResource("HeldPop");
+    const send = (): void => origin.runInAsyncScope(pop);
     const name = byteString(key);
     const sends = this.#sends.get(name) ?? new Set();
     this.#sends.set(name, sends.add(send));

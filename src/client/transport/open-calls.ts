@@ -26,6 +26,8 @@ interface OpenCall {
   requestCount: number;
   /** Releases the locks or the turn for which other calls may wait. */
   onAbandoned: (() => void) | null;
+  /** Gets the bucket of each write that the call's callback makes, also through nested calls. */
+  onWrite: ((bucket: string) => void) | null;
   /** The further time that the call gets when it is first overdue. */
   grace?: { readonly ms: number; readonly onBegin: () => void } | undefined;
 }
@@ -70,7 +72,8 @@ export class OpenCalls {
     // The steps check the options.
     const idleMsMax = options?.timeoutMs ?? this.#timeoutMs;
     const drainMsMax = scope === "call" ? idleMsMax : Number.POSITIVE_INFINITY;
-    const call = { parent: this.current, drainMsMax, idleMsMax, idleMs: 0, requestCount: 0, onAbandoned: null };
+    const parent = this.current;
+    const call = { parent, drainMsMax, idleMsMax, idleMs: 0, requestCount: 0, onAbandoned: null, onWrite: null };
     this.#calls.add(call);
     try {
       return await this.#context.run(call, steps);
@@ -87,6 +90,16 @@ export class OpenCalls {
   onAbandoned(release: () => void): void {
     const call = this.current;
     if (call !== undefined) call.onAbandoned = release;
+  }
+
+  onWrite(listener: OpenCall["onWrite"]): void {
+    const call = this.current;
+    if (call !== undefined) call.onWrite = listener;
+  }
+
+  /** Call this for each write that takes effect by itself, in the asynchronous context of the code that makes it. */
+  noteWrite(bucket: string): void {
+    for (let call = this.current; call !== undefined; call = call.parent) call.onWrite?.(bucket);
   }
 
   /** When the current call is overdue, `onBegin` runs, and the call may send requests for `ms` longer. */
@@ -136,6 +149,7 @@ export class OpenCalls {
   #remove(call: OpenCall): void {
     call.parent = undefined;
     call.onAbandoned = null;
+    call.onWrite = null;
     call.grace = undefined;
     if (!this.#calls.delete(call) || this.#calls.size > 0) return;
     // Before Node 24, an enabled storage slows down all promises of the process.
