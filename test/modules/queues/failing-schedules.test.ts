@@ -1,5 +1,5 @@
 /** The failed jobs of schedules in a bucket with a quota. */
-import { expect } from "bun:test";
+import { expect, test } from "bun:test";
 import { PermanentJobError } from "../../../src/client/errors.ts";
 import { longTest } from "../../scale.ts";
 import { QUIET, simulated, sleep } from "./simulated-queue.ts";
@@ -70,6 +70,22 @@ longTest.each([{ quotaKeys: 150 }, { quotaBytes: 9_000 }])(
       await db.queue("mail").add("passes");
     }, "a follower"),
 );
+
+test("the jobs of a schedule that have not failed are neither removed nor counted among the last ones", () =>
+  simulated(async ({ db }) => {
+    const queue = db.queue("reports");
+    const idAt = (year: number): string => `sweep@${year}-01-01T00:00:00.000Z`;
+    await queue.schedule("sweep", null, { cron: "0 3 1 1 *" });
+    await Promise.all(Array.from({ length: 22 }, (_, i) => queue.add(0, { id: idAt(1990 + i) })));
+    const failing = failAll(queue);
+    await untilFailed(failing, 22);
+    await failing.worker.close();
+    await queue.add(0, { id: idAt(1980) });
+    await queue.add(0, { id: idAt(2020), delayMs: 60_000 });
+    await db.buckets.alter("queues", { quotaKeys: 80 });
+    await sleep(1000);
+    expect(await queue.counts()).toMatchObject({ waiting: 1, delayed: 1, failed: 20 });
+  }));
 
 longTest("the jobs of other queues count towards the half, but only while they exist", () =>
   simulated(async ({ db }) => {
