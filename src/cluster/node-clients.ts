@@ -1,12 +1,15 @@
 /** The order, sessions and back-pressure of a real node's client connections. Main thread only. */
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { EnvelopeError } from "../core/errors.ts";
 import { SESSION_BUCKET } from "../core/ids.ts";
 import type { MemoryAccount } from "../core/memory-pool.ts";
 import { ownedSession } from "../core/sessions.ts";
+import { RepeatedLine } from "../core/text/repeated-line.ts";
 import type { Waiting } from "../core/waiting.ts";
 import { CommandType, rangeOf } from "../record/command-format.ts";
-import { errorAmong, orThrow } from "../record/result.ts";
-import { encodeSessionTtl, MODIFIER_DATED } from "../record/system/session-format.ts";
+import { CAUSED, hasCause } from "../record/error-cause-format.ts";
+import { errorAmong, orThrow, type Result } from "../record/result.ts";
+import { encodeSessionTtl, MODIFIER_DATED, MODIFIER_ROUNDED } from "../record/system/session-format.ts";
 import { Feature } from "./api/features.ts";
 import { ConnectionOrdering, type KeyRight } from "./api/operation.ts";
 import type { QuorumOptions, ReadMode } from "./api/request.ts";
@@ -18,15 +21,20 @@ import type { Dispatcher } from "./routing/dispatcher.ts";
 
 /** A session's number is a u32 and this many further bits, which is all that a JavaScript number holds. */
 const SESSION_HIGH_BITS = 21;
+const FULL_LINE_MS = 60_000;
+const FULL_CAUSE = "clients that end without closing keep theirs until they expire";
 
 export class NodeClients implements Clients {
   readonly #node: NodeParts;
   readonly #dispatcher: Dispatcher;
+  readonly #fullLine: RepeatedLine;
   #lastOrdering = 0;
 
   constructor(node: NodeParts, dispatcher: Dispatcher) {
     this.#node = node;
     this.#dispatcher = dispatcher;
+    const { clock, log } = node.environment;
+    this.#fullLine = new RepeatedLine(clock, log, "warn", "too many sessions are open", FULL_LINE_MS);
   }
 
   newOrdering(account: MemoryAccount = this.#node.memory.open("passing"), mayRead?: KeyRight): ConnectionOrdering {
@@ -56,14 +64,25 @@ export class NodeClients implements Clients {
   }
 
   *openSession(owner: string, ttlMs: number): Waiting<number> {
-    const { random } = this.#node;
+    const { random, features } = this.#node;
     const session = random.below(2 ** SESSION_HIGH_BITS) * 2 ** 32 + random.u32();
-    yield* this.#everywhere(CommandType.openSession, ownedSession(owner, session), encodeSessionTtl(ttlMs));
+    const owned = ownedSession(owner, session);
+    const modifiers =
+      (features.isAgreed(Feature.growth) ? MODIFIER_DATED : 0) |
+      (features.isAgreed(Feature.manySessions) ? MODIFIER_ROUNDED : 0);
+    const results = yield* this.#everywhere(CommandType.openSession, owned, encodeSessionTtl(ttlMs), modifiers);
+    if (results.some((result) => hasCause(result, "tooManySessions"))) {
+      this.#fullLine.write({ why: FULL_CAUSE });
+      // Each retry has a new number, so the retries would fill the shards that still have room.
+      if (results.some(({ kind }) => kind === "ok")) yield* this.#everywhere(CommandType.closeSession, owned);
+      throw new EnvelopeError("OVERLOADED", `${CAUSED.tooManySessions.message}; ${FULL_CAUSE}`);
+    }
+    orThrow(errorAmong(results));
     return session;
   }
 
-  closeSession(session: number): Waiting {
-    return this.#everywhere(CommandType.closeSession, session, EMPTY_BYTES);
+  *closeSession(session: number): Waiting {
+    orThrow(errorAmong(yield* this.#everywhere(CommandType.closeSession, session)));
   }
 
   executeReads(): void {
@@ -88,12 +107,11 @@ export class NodeClients implements Clients {
   }
 
   /** A session is opened and closed in every shard, because any of them may own a key that it writes. */
-  *#everywhere(type: CommandType, session: number, value: Uint8Array): Waiting {
+  #everywhere(type: CommandType, session: number, value: Uint8Array = EMPTY_BYTES, modifiers = 0): Waiting<Result[]> {
     const command = new Write().set(type, NO_BYTES, rangeOf(value));
-    if (type === CommandType.openSession && this.#node.features.isAgreed(Feature.growth))
-      command.modifiers = MODIFIER_DATED;
+    command.modifiers = modifiers;
     command.bucket = SESSION_BUCKET;
     command.once = { session, sequence: 0 };
-    orThrow(errorAmong(yield* this.#dispatcher.submitEverywhere(command)));
+    return this.#dispatcher.submitEverywhere(command);
   }
 }

@@ -16,6 +16,8 @@ export const CAUSED = {
   followsDelayed: errorResult("UNAVAILABLE", "an earlier write of the connection waits for a lock; nothing was done"),
   /** A leader wants two phases instead of sections. No bucket is fenced, but 0.8.0 takes them only after this code. */
   sectionsDeclined: errorResult("FENCED", "the leader cannot commit to several buckets in one step; nothing was done"),
+  /** A shard has refused to open a session. */
+  tooManySessions: errorResult("OVERLOADED", "too many sessions are open"),
 } as const satisfies Record<string, ErrorResult>;
 
 export function hasCause(outcome: unknown, cause: keyof typeof CAUSED): boolean {

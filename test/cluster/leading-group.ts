@@ -308,7 +308,7 @@ export function routerOver(
     },
     new KeyUse(new StillClock(), { serve: () => undefined }, () => 1),
   );
-  const clients = new NodeClients({ lanes, memory }, router.dispatcher);
+  const clients = new NodeClients({ lanes, memory, environment: {} }, router.dispatcher);
   return Object.assign(router, {
     bucket: (name) => catalog.ref(name),
     newOrdering: () => clients.newOrdering(),

@@ -37,6 +37,7 @@ import { integerResult } from "../../src/record/result.ts";
 import {
   decodeKeptResult,
   encodeKeptResult,
+  encodeSession,
   encodeSessionTtl,
   resultKey,
   sessionKey,
@@ -344,6 +345,12 @@ describe("what is kept of a session", () => {
     expect(sessionKey(0x1f_0203_0405_0607).toHex()).toBe("01001f020304050607");
     expect(resultKey(0x1f_0203_0405_0607, 300).toHex()).toBe("02001f0203040506072c");
     expect(encodeSessionTtl(10_000).toHex()).toBe("10270000");
+    expect([0, 1, 2, 3].map((modifiers) => encodeSession(modifiers, 10_000, { high: 5, low: 6 }).toHex())).toEqual([
+      "10270000",
+      "102700000500000006000000",
+      "10270000000000000000000001",
+      "10270000050000000600000001",
+    ]);
     const kept = { sequence: 300, result: integerResult(-2) };
     expect(encodeKeptResult(kept).toHex()).toBe("2c01000003feffffffffffffff");
     expect(decodeKeptResult(encodeKeptResult(kept))).toEqual(kept);

@@ -22,7 +22,7 @@ export async function commit(
 ): Promise<EnvelopeError | null> {
   if (!caller.settings.exactlyOnce) return send(attempt, null, deadline);
   const claim = await caller.sessions.acquire(deadline);
-  if (claim === null) return deadlineError(deadline, false, null);
+  if (claim === null) return caller.sessions.lateError(deadline);
   if (claim instanceof Error) return claim.retry === "unknown" ? nodeLost(claim.message) : claim;
   try {
     const error = await send(attempt, claim, deadline);

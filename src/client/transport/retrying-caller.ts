@@ -54,6 +54,8 @@ export interface Call {
   readonly passesOldNodes?: true;
   /** An open channel that the first attempt uses in place of one to the leader. */
   readonly firstChannel?: Channel | null;
+  /** Gets the error of each attempt that is repeated. */
+  readonly onRetry?: ((error: EnvelopeError) => void) | undefined;
   /** Replaces `channel.send` in each attempt, for a call that needs to know its channel or has further replies. */
   send?(channel: Channel, request: BinaryRequest, sink: ReplySink): number;
 }
@@ -102,7 +104,7 @@ export class RetryingCaller {
     this.routes = new Routes((bucket) => this.#askPlace(bucket));
     this.nodes = new Nodes(settings, open, (topology: Topology) => this.routes.learn(topology));
     this.sessions = new Sessions(
-      { open: () => this.#openSession(), close: (session) => this.#closeSession(session) },
+      { open: (onRetry) => this.#openSession(onRetry), close: (session) => this.#closeSession(session) },
       settings.sessionTtlMs,
     );
   }
@@ -218,7 +220,7 @@ export class RetryingCaller {
   async #performOnce(call: Call, deadline: CallDeadline): Promise<BinaryReply> {
     for (;;) {
       const claim = await this.sessions.acquire(deadline);
-      if (claim === null) throw deadlineError(deadline, false, null);
+      if (claim === null) throw this.sessions.lateError(deadline);
       if (claim instanceof Error) throw claim;
       try {
         return await this.#attempts(call, claim, deadline);
@@ -263,6 +265,7 @@ export class RetryingCaller {
       last = error;
       avoided = channel;
       this.#retrying?.(error, channel);
+      call.onRetry?.(error);
       if (isPassed || (call.isQuorum === true && error.code === "NO_QUORUM")) {
         refusers = (refusers ?? new Set<string>()).add(channel.node);
         next = await this.nodes.otherThan(refusers, deadline);
@@ -298,9 +301,9 @@ export class RetryingCaller {
     }
   }
 
-  async #openSession(): Promise<number> {
-    const ttlMs = this.settings.sessionTtlMs;
-    return (await this.#ask({ type: "openSession", ttlMs }, this.settings.timeoutMs, "session")).session;
+  async #openSession(onRetry: Call["onRetry"]): Promise<number> {
+    const { sessionTtlMs: ttlMs, timeoutMs } = this.settings;
+    return (await this.#ask({ type: "openSession", ttlMs }, timeoutMs, "session", onRetry)).session;
   }
 
   async #closeSession(session: number): Promise<void> {
@@ -317,10 +320,11 @@ export class RetryingCaller {
     request: PlainRequest,
     timeoutMs: number,
     type: Type,
+    onRetry?: Call["onRetry"],
   ): Promise<ReplyOf<Type>> {
     const deadline = this.deadline({ timeoutMs });
     try {
-      const reply = await this.#attempts(plainCall("read", request), null, deadline);
+      const reply = await this.#attempts({ ...plainCall("read", request), onRetry }, null, deadline);
       return expected(reply, [type]);
     } finally {
       deadline.release();

@@ -11,11 +11,13 @@ import type { EnvelopeError } from "../../core/errors.ts";
 import { SESSION_WINDOW } from "../../core/sessions.ts";
 import type { Once } from "../../wire/binary-messages.ts";
 import type { CallDeadline } from "./call-deadline.ts";
+import { deadlineError } from "./retry-policy.ts";
 
 const SESSIONS_MAX = 16;
 
 export interface SessionCalls {
-  open(): Promise<number>;
+  /** Passes the error of each attempt that it repeats to `onRetry`. */
+  open(onRetry: (error: EnvelopeError) => void): Promise<number>;
   close(session: number): Promise<void>;
 }
 
@@ -46,6 +48,8 @@ export class Sessions {
   readonly #retired = new Set<OpenSession>();
   readonly #waiters = new Set<Waiter>();
   #isOpening = false;
+  /** The last refusal of the session that is being opened. The errors of its waiters name it. */
+  #refusal: EnvelopeError | null = null;
 
   constructor(calls: SessionCalls, ttlMs: number) {
     this.#calls = calls;
@@ -64,6 +68,11 @@ export class Sessions {
     });
     if (waiter !== null) this.#waiters.delete(waiter);
     return outcome;
+  }
+
+  /** The error of a write for which `acquire` has returned null. */
+  lateError(deadline: CallDeadline): EnvelopeError {
+    return deadlineError(deadline, false, this.#refusal);
   }
 
   /** The write has ended and will not be repeated. */
@@ -138,9 +147,14 @@ export class Sessions {
     if (this.#isOpening || this.#sessions.length >= SESSIONS_MAX) return;
     this.#isOpening = true;
     const openedAt = performance.now();
-    this.#calls.open().then(
+    const onRetry = (error: EnvelopeError): void => {
+      // Any other error says that something may have been executed, which is not true of the waiting writes.
+      if (error.retry === "safe") this.#refusal = error;
+    };
+    this.#calls.open(onRetry).then(
       (number) => {
         this.#isOpening = false;
+        this.#refusal = null;
         const endsAt = openedAt + this.#ttlMs;
         const busy = new Uint8Array(SESSION_WINDOW);
         this.#sessions.push({ number, openedAt, endsAt, nextSequence: 1, busy, busyCount: 0 });
@@ -149,7 +163,8 @@ export class Sessions {
       (error: EnvelopeError) => {
         this.#isOpening = false;
         // Each waiter has a timeout of its own.
-        if (error.code === "DEADLINE_EXCEEDED") return this.#serve();
+        if (error.code === "DEADLINE_EXCEEDED" && this.#waiters.size > 0) return this.#serve();
+        this.#refusal = null;
         const waiters = [...this.#waiters];
         this.#waiters.clear();
         for (const waiter of waiters) waiter(error);

@@ -4,7 +4,8 @@
  *
  *   key                                   value
  *   u8 1, u64 session                     the session is open until the version expires; u32: its lifetime after each
- *                                         use, in milliseconds. With MODIFIER_DATED also the stamp of its opening
+ *                                         use, in milliseconds. With MODIFIER_DATED also the stamp of its opening.
+ *                                         With MODIFIER_ROUNDED a stamp, which is zero if undated, and u8 1
  *   u8 2, u64 session, u8 place           u32 sequence, then the result (result-format.ts) of the command with that
  *                                         sequence; place = sequence modulo SESSION_WINDOW
  *
@@ -15,7 +16,7 @@ import { readU32, viewOf } from "../../core/bytes/bytes.ts";
 import { storedReply } from "../collections/reply-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { encodeWhole, record, u32 } from "../../core/bytes/message-fields.ts";
+import { encodeWhole, flag, record, u32 } from "../../core/bytes/message-fields.ts";
 import { type Stamp, stampField, ZERO_STAMP } from "../../core/stamp.ts";
 import { SESSION_WINDOW } from "../../core/sessions.ts";
 import { decodeResult, encodeResult } from "../result-format.ts";
@@ -30,9 +31,13 @@ const TTL_BYTES = 4;
 const SEQUENCE_BYTES = 4;
 const DATED_SESSION = record({ ttlMs: u32, openedAt: stampField });
 const DATED_BYTES = 12;
+const ROUNDED_SESSION = record({ ttlMs: u32, openedAt: stampField, isRounded: flag });
+const ROUNDED_BYTES = 13;
 
 /** A modifier of `openSession` (Feature.growth). */
 export const MODIFIER_DATED = 1;
+/** A modifier of `openSession` (Feature.manySessions): the higher limit applies, and expiries are whole seconds. */
+export const MODIFIER_ROUNDED = 2;
 
 /** The common prefix of the keys of open sessions. */
 export const OPEN_SESSIONS_PREFIX = Uint8Array.of(OPEN_SESSIONS);
@@ -63,19 +68,31 @@ export function encodeSessionTtl(ttlMs: number): Uint8Array {
   return value;
 }
 
-/** The value of the key of a session that was opened with MODIFIER_DATED. */
-export function encodeDatedSession(ttlMs: number, openedAt: Stamp): Uint8Array {
-  return encodeWhole(DATED_SESSION, { ttlMs, openedAt });
+/** The value of the key of a session that was opened with these modifiers. */
+export function encodeSession(modifiers: number, ttlMs: number, stamp: Stamp): Uint8Array {
+  const isDated = (modifiers & MODIFIER_DATED) !== 0;
+  const openedAt = isDated ? stamp : ZERO_STAMP;
+  if ((modifiers & MODIFIER_ROUNDED) !== 0) return encodeWhole(ROUNDED_SESSION, { ttlMs, openedAt, isRounded: true });
+  return isDated ? encodeWhole(DATED_SESSION, { ttlMs, openedAt }) : encodeSessionTtl(ttlMs);
 }
 
 /** 0 if the value is invalid. */
 export function decodeSessionTtl(value: Uint8Array): number {
-  return value.length === TTL_BYTES || value.length === DATED_BYTES ? readU32(value, 0) : 0;
+  return value.length === TTL_BYTES || hasStamp(value) ? readU32(value, 0) : 0;
+}
+
+/** Whether the session with this value was opened with MODIFIER_ROUNDED. */
+export function isRoundedSession(value: Uint8Array): boolean {
+  return value.length === ROUNDED_BYTES;
 }
 
 /** A session without a date counts as older than every move. */
 export function sessionOpening(value: Uint8Array): Stamp {
-  return value.length === DATED_BYTES ? { high: readU32(value, 4), low: readU32(value, 8) } : ZERO_STAMP;
+  return hasStamp(value) ? { high: readU32(value, 4), low: readU32(value, 8) } : ZERO_STAMP;
+}
+
+function hasStamp(value: Uint8Array): boolean {
+  return value.length === DATED_BYTES || value.length === ROUNDED_BYTES;
 }
 
 export interface KeptResult {
@@ -113,7 +130,7 @@ export function decodeKeptResult(value: Uint8Array): KeptResult {
  * Key and value bytes that one command of a session adds besides its result: the key of the result, and the renewed
  * session.
  */
-export const SESSION_ROOM_BYTES = RESULT_KEY_BYTES + SEQUENCE_BYTES + SESSION_KEY_BYTES + DATED_BYTES;
+export const SESSION_ROOM_BYTES = RESULT_KEY_BYTES + SEQUENCE_BYTES + SESSION_KEY_BYTES + ROUNDED_BYTES;
 
 /**
  * A longer result is not kept, unless `longResultBytes` says so. A retry then learns only that the command was

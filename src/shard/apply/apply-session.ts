@@ -5,6 +5,9 @@
  * client has at most that many commands in flight, and retries none later than the time to live after its first
  * attempt. A retry gets the first result. FENCED is not kept, because the command is sent again with the new id.
  *
+ * The command that opens a session says which limit applies, and the stored session says whether its expiries are
+ * rounded. So a log is applied alike before and after the members have agreed on Feature.manySessions.
+ *
  * Sessions are ordinary versions in a hidden bucket. Shard thread.
  */
 
@@ -12,16 +15,16 @@ import { compareBytes } from "../../core/bytes/bytes.ts";
 import { SESSION_BUCKET } from "../../core/ids.ts";
 import { isAbove, stampOf } from "../../core/stamp.ts";
 import { writeRow } from "../../keys/command-table.ts";
+import { CAUSED } from "../../record/error-cause-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import {
   decodeKeptResult,
   decodeSessionTtl,
-  encodeDatedSession,
   encodeKeptResult,
-  encodeSessionTtl,
+  encodeSession,
+  isRoundedSession,
   keptForm,
   keptSequence,
-  MODIFIER_DATED,
   OPEN_SESSIONS_PREFIX,
   RESULT_BYTES_MAX,
   resultKey,
@@ -32,8 +35,12 @@ import {
 import { isVisible } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
 
-/** Open sessions of one shard. */
-const SESSIONS_MAX = 4096;
+/** Open sessions of one shard. With the client's default lifetime, 500 clients a second may end without closing. */
+const SESSIONS_MAX = 65_536;
+/** The limit for an opening without MODIFIER_ROUNDED. */
+const UNROUNDED_SESSIONS_MAX = 4096;
+/** A full shard counts its sessions again after each expiry. Rounding makes it do that only once in this time. */
+const EXPIRY_STEP_MS = 1000;
 /** The command's own version, the result, and the session itself when its time is extended. */
 const WRITES_MAX = 3;
 /** Most bytes and versions of a stored outcome. */
@@ -51,7 +58,6 @@ const BUCKET_MOVED = errorResult(
   "the bucket has moved since the session began; what it has not heard of may have been carried out",
 );
 const TOO_OLD = errorResult("SESSION_GONE", "the command is older than what the session remembers");
-const TOO_MANY = errorResult("OVERLOADED", "too many sessions are open");
 const NO_TIME = errorResult("INVALID_ARGUMENT", "a session lives for some milliseconds");
 
 interface OpenSession {
@@ -61,18 +67,17 @@ interface OpenSession {
 }
 
 export function applyOpenSession(context: CommandContext): Result | null {
-  const { sessionId } = context.command;
+  const { sessionId, modifiers } = context.command;
   const ttlMs = decodeSessionTtl(context.command.value());
   if (ttlMs === 0) return NO_TIME;
   const known = timeOf(context);
   const isNew = known === null;
-  if (isNew && isFull(context)) return TOO_MANY;
+  const value = encodeSession(modifiers, ttlMs, isNew ? stampOf(context.command) : sessionOpening(known.value));
+  const sessionsMax = isRoundedSession(value) ? SESSIONS_MAX : UNROUNDED_SESSIONS_MAX;
+  if (isNew && isFull(context, sessionsMax)) return CAUSED.tooManySessions;
   if (!context.hasRoom(SESSION_ROOM_BYTES, 1)) return null;
-  const expiryMs = context.nowMs + ttlMs;
+  const expiryMs = expiryOf(value, context.nowMs + ttlMs);
   context.sessions.opened(isNew, expiryMs);
-  const isDated = (context.command.modifiers & MODIFIER_DATED) !== 0;
-  const openedAt = isNew ? stampOf(context.command) : sessionOpening(known.value);
-  const value = isDated ? encodeDatedSession(ttlMs, openedAt) : encodeSessionTtl(ttlMs);
   context.set(SESSION_BUCKET, sessionKey(sessionId), value, expiryMs);
   return OK;
 }
@@ -116,7 +121,7 @@ export function hasRoomForOnce(context: CommandContext): boolean {
   return context.hasRoom(byteCount, WRITES_MAX);
 }
 
-/** Stores the result and extends the session. The caller has checked the room. */
+/** Stores the result, and extends the session if half its lifetime is over. The caller has checked the room. */
 export function keepOutcome(context: CommandContext, result: Result): void {
   const { sessionId, sequence } = context.command;
   const { nowMs, longResultBytes } = context;
@@ -127,9 +132,14 @@ export function keepOutcome(context: CommandContext, result: Result): void {
     whole.length > RESULT_BYTES_MAX + longResultBytes
       ? encodeKeptResult({ sequence, result: keptForm(result) })
       : whole;
-  context.set(SESSION_BUCKET, resultKey(sessionId, sequence), kept, nowMs + 2 * time.ttlMs);
+  context.set(SESSION_BUCKET, resultKey(sessionId, sequence), kept, expiryOf(time.value, nowMs + 2 * time.ttlMs));
   if (time.expiryMs - nowMs > time.ttlMs / 2) return;
-  context.set(SESSION_BUCKET, sessionKey(sessionId), time.value, nowMs + time.ttlMs);
+  context.set(SESSION_BUCKET, sessionKey(sessionId), time.value, expiryOf(time.value, nowMs + time.ttlMs));
+}
+
+/** Results are rounded like their session. Otherwise a short session would outlive them, and execute a retry again. */
+function expiryOf(sessionValue: Uint8Array, dueMs: number): number {
+  return isRoundedSession(sessionValue) ? Math.ceil(dueMs / EXPIRY_STEP_MS) * EXPIRY_STEP_MS : dueMs;
 }
 
 function longestValue(context: CommandContext): number {
@@ -148,10 +158,10 @@ function timeOf(context: CommandContext): OpenSession | null {
 }
 
 /** Whether no more sessions may be open. */
-function isFull(context: CommandContext): boolean {
+function isFull(context: CommandContext, sessionsMax: number): boolean {
   const { sessions, nowMs } = context;
-  if (sessions.atMost >= SESSIONS_MAX && nowMs >= sessions.exactUntilMs) countOpen(context);
-  return sessions.atMost >= SESSIONS_MAX;
+  if (sessions.atMost >= sessionsMax && nowMs >= sessions.exactUntilMs) countOpen(context);
+  return sessions.atMost >= sessionsMax;
 }
 
 function countOpen(context: CommandContext): void {

@@ -1,8 +1,8 @@
 /**
  * Constants of the code that decide what a command of the log comes to. A build with another one would replay old logs to
  * other values, and decide otherwise than its peers during an upgrade. So whoever wants to change one makes it a part of the
- * log, as `limits` are, or a feature (src/cluster/api/features.ts); the old number stays for what is in logs. The number of open
- * sessions, 4,096, is in sessions.test.ts, and what users and roles may have in apply-access.test.ts.
+ * log, as `limits` are, or a feature (src/cluster/api/features.ts); the old number stays for what is in logs. The numbers of open
+ * sessions, 4,096 and 65,536, are in sessions.test.ts, and what users and roles may have in apply-access.test.ts.
  */
 import { expect, test } from "bun:test";
 import { encode } from "@msgpack/msgpack";

@@ -7,7 +7,7 @@ import { encodeBit, encodeRange } from "../../../src/record/strings/part-format.
 import { integerResult, OK, type Result, type StampedResult } from "../../../src/record/result.ts";
 import { SESSION_WINDOW } from "../../../src/core/sessions.ts";
 import { encodeLimits, LIMITS_KEY } from "../../../src/record/system/limits-format.ts";
-import { encodeSessionTtl } from "../../../src/record/system/session-format.ts";
+import { encodeSessionTtl, MODIFIER_DATED, MODIFIER_ROUNDED } from "../../../src/record/system/session-format.ts";
 import { VersionStore } from "../../../src/shard/store/version-store.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness, type TestCommand, u32 } from "../shard-harness.ts";
 import { longTest } from "../../scale.ts";
@@ -18,6 +18,11 @@ const TTL_MS = 10_000;
 function open(session = SESSION, ttlMs = TTL_MS): TestCommand {
   const once = { session, sequence: 0 };
   return command(CommandType.openSession, "", { bucket: SESSION_BUCKET, value: encodeSessionTtl(ttlMs), once });
+}
+
+/** As a node opens it once all members have the feature manySessions. */
+function openRounded(session = SESSION, ttlMs = TTL_MS): TestCommand {
+  return { ...open(session, ttlMs), modifiers: MODIFIER_DATED | MODIFIER_ROUNDED };
 }
 
 function close(session = SESSION): TestCommand {
@@ -245,6 +250,70 @@ test("sessions are counted only when there may be too many, and exactly then", (
   expect(said(shard.run(open(5003), open(5004)))).toBe("ok OVERLOADED");
   shard.reopen();
   expect(said(shard.run(close(5003), close(5003), open(5004), open(5005)))).toBe("ok ok ok OVERLOADED");
+});
+
+test.each([false, true])("only the entry that opened a session says whether it is rounded; replayed: %p", (replays) => {
+  using shard = new ShardHarness();
+  const start = shard.stamps.ms;
+  /** What a write of each session gets at this time. */
+  const at = (ms: number, sequence: number, ...sessions: number[]): string => {
+    if (replays) shard.reopen();
+    shard.stamps.pass(start + ms - shard.stamps.ms);
+    return said(shard.run(...sessions.map((session) => once(increment(`${session}`), sequence, session))));
+  };
+  shard.stamps.pass(1);
+  shard.run(open(1), openRounded(2), openRounded(3), open(4), openRounded(5), openRounded(6));
+  expect(at(6_500, 1, 4, 5, 6)).toBe("1 1 1");
+  expect(at(10_001, 1, 1)).toBe("SESSION_GONE");
+  expect(at(10_998, 1, 2)).toBe("1");
+  expect(at(11_000, 1, 3)).toBe("SESSION_GONE");
+  // The last three were extended by their writes.
+  expect(at(16_500, 2, 4)).toBe("SESSION_GONE");
+  expect(at(16_998, 2, 5)).toBe("2");
+  expect(at(17_000, 2, 6)).toBe("SESSION_GONE");
+});
+
+test("a short session that is rounded up keeps its results as long as it lives", () => {
+  using shard = new ShardHarness();
+  shard.stamps.pass(1);
+  expect(said(shard.run(openRounded(SESSION, 10), once(increment("a"), 1)))).toBe("ok 1");
+  shard.stamps.pass(998);
+  expect(said(shard.run(once(increment("a"), 1)))).toBe("1");
+});
+
+test("the entry that opens a session says which limit applies", () => {
+  using shard = new ShardHarness({ memtableBytes: 4096 * KIB });
+  for (let from = 1; from <= 4096; from += 1024) shard.run(...Array.from({ length: 1024 }, (_, i) => open(from + i)));
+  expect(said(shard.run(open(5000), openRounded(5001), open(5002)))).toBe("OVERLOADED ok OVERLOADED");
+  shard.reopen();
+  const writes = [5000, 5001, 5002].map((session) => once(increment("a"), 1, session));
+  expect(said(shard.run(...writes))).toBe("SESSION_GONE 1 SESSION_GONE");
+});
+
+longTest("a shard has 65,536 sessions, counts them once a second when it is full, and alike after a restart", () => {
+  using shard = new ShardHarness({ memtableBytes: 4096 * KIB });
+  let session = 0;
+  /** 1,024 clients a second come, in a steady stream. Returns the number of those that get a session. */
+  const arrive = (seconds: number): number => {
+    let openedCount = 0;
+    for (let i = 0; i < 8 * seconds; i++) {
+      shard.stamps.pass(125);
+      const results = shard.run(...Array.from({ length: 128 }, () => openRounded(++session, 70_000)));
+      expect(results.length).toBe(128);
+      openedCount += results.filter(({ kind }) => kind === "ok").length;
+      shard.settle();
+    }
+    return openedCount;
+  };
+  expect(arrive(64)).toBe(65_536);
+  expect(arrive(6)).toBe(0);
+  using walks = spyOn(VersionStore.prototype, "cursor");
+  // The first second's sessions expire together at its end, when 128 further clients come.
+  expect(arrive(3)).toBe(128 + 2 * 1024);
+  expect(walks.mock.calls.length).toBe(3);
+  shard.reopen();
+  const late = Array.from({ length: 1024 }, () => openRounded(++session));
+  expect(shard.run(...late).filter(({ kind }) => kind === "ok").length).toBe(1024 - 128);
 });
 
 longTest("where memtables fill up in the middle of entries, each command is carried out once all the same", () => {

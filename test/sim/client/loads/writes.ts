@@ -51,11 +51,12 @@ class WriteLoad {
     const { run } = this.#stage;
     for (const kind of Object.keys(WRITES)) run.expect(`${kind}: done`, `${kind}: refused`, `${kind}: unknown`);
     run.expect("plain batch: done", "read: done", "writes: open at close", "writes: executed although unknown");
-    run.expect("writes: unknown to their node");
+    run.expect("writes: unknown to their node", "vanished programs: idle", "vanished programs: during a write");
     await Promise.all([
       this.#stage.everywhere((program) => run.repeat(350, () => this.#write(program))),
       this.#stage.everywhere((program) => run.repeat(900, () => this.#useAnyOther(program))),
       run.repeat(4_000, () => this.#visit()),
+      run.repeat(1_500, () => this.#vanish()),
       this.#outliveSession(),
       this.#keepDoubt(),
     ]);
@@ -173,6 +174,24 @@ class WriteLoad {
       if (openCount > 0) run.count("writes: open at close");
       await Promise.all([program.close(), ...calls]);
     });
+  }
+
+  /** A new program writes and ends without `close`, as on a serverless host. Its short session may expire in the run. */
+  async #vanish(): Promise<void> {
+    const { run } = this.#stage;
+    const program = this.#stage.newProgram(run.random.chance(0.5) ? { sessionTtlMs: 2_000 } : {});
+    await program.connect();
+    await program.start(() => this.#write(program));
+    const isWriting = run.random.chance(0.5);
+    if (isWriting) {
+      const [key] = this.#newKeys(1);
+      const label = `increment ${key} of ${program.name}`;
+      this.#written.push({ keys: [key], outcome: { fate: "unknown", label, startMs: run.nowMs, endMs: Infinity } });
+      program.start(() => void Promise.allSettled([program.db.bucket(BUCKET).increment(key)]));
+      await sleep(run.random.below(10));
+    }
+    run.count(`vanished programs: ${isWriting ? "during a write" : "idle"}`);
+    program.kill();
   }
 
   async #audit(): Promise<void> {
