@@ -1,7 +1,8 @@
 /** The package's entry `envelopedb/client`: the client for programs on Bun, Node and Deno. */
 
 // biome-ignore-all lint/performance/noBarrelFile: the package's entry
-export { bytes, type Codec, json, text } from "./client/codec.ts";
+export { bytes, json, text } from "./client/codec.ts";
+export type { Codec } from "./client/codec-interface.ts";
 export type * from "./client/collections/collection-types.ts";
 export { connect } from "./client/connect.ts";
 export type * from "./client/database.ts";

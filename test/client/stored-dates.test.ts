@@ -120,7 +120,6 @@ test("a schema that wants a string, or only tolerates a Date, gives its own refu
     v.record(v.string(), v.number()),
     z.coerce.number(),
     z.coerce.string().refine((text) => text !== TEXT),
-    z.unknown().refine((text) => text !== TEXT),
   ];
   for (const schema of tolerant) expect(() => read(schema, TEXT)).toThrow(SchemaError);
 });

@@ -1,5 +1,5 @@
 /** The interface of published messages. They use the channels of the Redis port. Types only. */
-import type { Codec } from "../codec.ts";
+import type { Codec } from "../codec-interface.ts";
 import type { CallOptions } from "../entry-types.ts";
 
 export interface PublishOptions<T> extends CallOptions {

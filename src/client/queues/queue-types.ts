@@ -1,6 +1,6 @@
 /** The interface of job queues. Types only. */
 import type { JobCounts, JobState } from "../../wire/queue-format.ts";
-import type { Codec } from "../codec.ts";
+import type { Codec } from "../codec-interface.ts";
 import type { CallOptions } from "../entry-types.ts";
 import type { StandardSchema } from "../standard-schema.ts";
 
