@@ -12,8 +12,9 @@ export type SyncScanOptions = Omit<ScanOptions, "versions" | "timeoutMs" | "sign
 export interface EmbeddedBucket<T, K = string> extends Bucket<T, K> {
   getSync(key: Key): T | undefined;
   /** Reads a page at a time, like `scan`. An unfinished iterator holds no resources in the database. */
-  scanSync(options: SyncScanOptions & { readonly keysOnly: true }): IterableIterator<KeyEntry<K>>;
-  scanSync(options?: SyncScanOptions & { readonly keysOnly?: false }): IterableIterator<Entry<T, K>>;
+  scanSync(options: SyncScanOptions & { readonly keysOnly: false }): IterableIterator<Entry<T, K>>;
+  scanSync(options: SyncScanOptions & { readonly keysOnly: boolean }): IterableIterator<KeyEntry<K>>;
+  scanSync(options?: SyncScanOptions): IterableIterator<Entry<T, K>>;
 }
 
 /** The addresses of a served database; `http` is null if there is no such port. */

@@ -51,7 +51,7 @@ await users.put("ann", 5);
 
 /** The type of a bucket checks the fields and values of indexes and queries. */
 const QUERIES = `
-import type { Bucket, Database, Tuple } from "envelopedb/client";
+import type { Bucket, Database, FindOptions, NearestOptions, PageOptions, ScanOptions, Tuple } from "envelopedb/client";
 type City = { name: string; kind: "a" | "b"; pop?: number; tags: string[]; at: Date; address: { zip: string } | null; lines: { sku: string; n: number }[]; v: number[]; meta: Record<string, unknown>; ok: boolean; parent?: City };
 export async function f(db: Database) {
   const c = db.bucket<City>("c");
@@ -59,6 +59,15 @@ export async function f(db: Database) {
   const p = await c.find({ where: { kind: { in: ["a"], gte: "a0" }, pop: { gte: 5n }, tags: "x", at: { lt: new Date() }, address: null, "lines.sku": "s", "meta.y": 5, "parent.name": "x", $or: [{ ok: true }] }, orderBy: "pop" });
   const n: string = p.entries[0]!.value.name + p.entries[0]!.key;
   for await (const e of c.find({ keysOnly: true })) e.key.length;
+  const prepared = {} as { find: FindOptions<City>; near: NearestOptions<City>; scan: ScanOptions; page: PageOptions; keysOnly: boolean };
+  (await c.find(prepared.find)).entries[0]!.value.name;
+  (await c.nearest("v", [1], prepared.near))[0]!.value.name;
+  (await c.scanPage(prepared.page)).entries[0]!.value.name;
+  for await (const e of c.scan(prepared.scan)) e.value.name;
+  (await c.find({ keysOnly: false })).entries[0]!.value.name;
+  // @ts-expect-error the entries may lack their values
+  (await c.find({ keysOnly: prepared.keysOnly })).entries[0]!.value;
+  await c.putMany([], { ifAbsent: true });
   const byPop: Map<number, number> = await c.find({ where: { tags: { search: "x" } } }).countBy("pop");
   // @ts-expect-error
   c.find({}).countBy("nope");

@@ -114,8 +114,7 @@ export class TransactionAttempt {
     this.#open = null;
     await this.#last;
     if (this.#openWrites.size > 0) await Promise.all(this.#openWrites);
-    // A tick that a microtask asks for runs when there are no more microtasks, and before any timer or socket.
-    if (NEXT_TICK !== null) await new Promise<void>((resolve) => NEXT_TICK(resolve));
+    await microtasksEnded();
   }
 
   /** Rolls back while the function is still running. */
@@ -174,6 +173,23 @@ export class TransactionAttempt {
     if (outcome.reply.type === "error") throw errorFrom(outcome.reply);
     return expected(outcome.reply, [type]);
   }
+}
+
+let nextTick: Promise<void> | null = null;
+
+/**
+ * A tick that a microtask asks for runs when there are no more microtasks, and before any timer or socket. Attempts
+ * share one tick, so that their commits still share one write to the socket.
+ */
+function microtasksEnded(): Promise<void> | null {
+  if (NEXT_TICK === null) return null;
+  nextTick ??= new Promise((resolve) => {
+    NEXT_TICK(() => {
+      nextTick = null;
+      resolve();
+    });
+  });
+  return nextTick;
 }
 
 export function nodeLost(reason: string): EnvelopeError {

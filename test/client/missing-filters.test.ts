@@ -1,0 +1,136 @@
+/** A missing variable or a forgotten `await` does not widen a deletion, and an option is obeyed or named in a warning. */
+import { afterAll, describe, expect, spyOn, test } from "bun:test";
+import { connect } from "../../src/client.ts";
+import { serve } from "../cli/import/served-database.ts";
+
+const server = await serve({ logLevel: "silent" });
+const client = await connect({ nodes: [server.address] });
+afterAll(async () => {
+  await client.close();
+  await server[Symbol.asyncDispose]();
+});
+
+const REFUSED = { code: "INVALID_ARGUMENT", message: expect.stringContaining("nothing was") };
+const spyOnWarnings = () => spyOn(process, "emitWarning").mockImplementation(() => undefined);
+const FILTER = { where: { n: 1 }, scan: true };
+const UNREADABLE = [
+  Promise.resolve(FILTER),
+  new Map(Object.entries(FILTER)),
+  new URLSearchParams("prefix=a"),
+  new Date(0),
+  // biome-ignore lint/suspicious/noThenProperty: the promise of a library
+  Object.create({ then: (give) => give(FILTER) }),
+];
+const UNDEFINED = [
+  { where: undefined },
+  { prefix: undefined },
+  { offset: undefined },
+  { userId: undefined },
+  { where: undefined, prefix: "a" },
+  { prefix: undefined, after: "" },
+  Object.create({ where: undefined }),
+  Object.defineProperty({}, "prefix", { value: undefined }),
+];
+let bucketCount = 0;
+
+describe.each([
+  ["connect", client],
+  ["open", server.database],
+])("%s", (_, db) => {
+  async function newBucket() {
+    const name = `b${bucketCount++}`;
+    await db.buckets.create(name);
+    await db.bucket(name).putMany(["a", "b"].map((key, at) => [key, { n: at + 1 }]));
+    return db.bucket(name);
+  }
+
+  describe.each([
+    ["outside", (bucket, work) => work(bucket)],
+    ["inside", (bucket, work) => db.transaction((tx) => work(tx.bucket(bucket)))],
+  ])("%s a transaction", (_, within) => {
+    test("a deletion refuses an undefined filter, and options that it cannot read", async () => {
+      const plain = await newBucket();
+      for (const options of [...UNDEFINED, ...UNREADABLE])
+        await expect(within(plain, (bucket) => bucket.find(options).delete())).rejects.toMatchObject(REFUSED);
+      for (const options of UNREADABLE)
+        await expect(within(plain, (bucket) => bucket.clear(options))).rejects.toMatchObject(REFUSED);
+      expect(await plain.count()).toBe(2);
+    });
+
+    test("a deletion refuses a filter as its own argument", async () => {
+      const plain = await newBucket();
+      const filters = [FILTER, { prefix: "a" }, { n: 1 }, { limit: 1 }, "a", ["a"], Uint8Array.of(97), () => false];
+      for (const filter of [...filters, ...UNDEFINED, ...UNREADABLE])
+        await expect(within(plain, (bucket) => bucket.find({}).delete(filter))).rejects.toMatchObject(REFUSED);
+      expect(await plain.count()).toBe(2);
+    });
+
+    test("a deletion takes other undefined options, empty options, and an argument that is no filter", async () => {
+      const names = "index keysOnly orderBy reverse includeMissing limit after scan timeoutMs signal traceparent";
+      const unset = Object.fromEntries(names.split(" ").map((name) => [name, undefined]));
+      const inherited = Object.assign(Object.create({ prefix: "a" }), { after: "" });
+      const cases = [
+        [{}, [], 2],
+        [{ ...unset, prefix: "a" }, [], 1],
+        [inherited, [], 1],
+        ...[undefined, null, 0, {}, { timeoutMs: 60_000, signal: undefined }].map((given) => [FILTER, [given], 1]),
+      ];
+      for (const [options, given, count] of cases)
+        expect(await within(await newBucket(), (bucket) => bucket.find(options).delete(...given))).toBe(count);
+    });
+
+    test("pages, loops and counts take undefined options", async () => {
+      await within(await newBucket(), async (bucket) => {
+        const query = bucket.find({ where: undefined, prefix: undefined, offset: undefined, userId: undefined });
+        expect([(await query).entries.length, (await Array.fromAsync(query)).length]).toEqual([2, 2]);
+        expect(await query.count()).toBe(2);
+      });
+    });
+
+    test("putMany and deleteMany obey a condition without a warning", async () => {
+      const plain = await newBucket();
+      using warn = spyOnWarnings();
+      await within(plain, async (bucket) => {
+        await bucket.putMany([["c", 3]], { ifAbsent: true });
+        await expect(bucket.putMany([["a", 0]], { ifAbsent: true })).rejects.toMatchObject({ code: "CONFLICT" });
+        await expect(bucket.deleteMany(["a"], { ifValue: 7 })).rejects.toMatchObject({ code: "CONFLICT" });
+      });
+      expect([await plain.getMany(["a", "c"]), warn.mock.calls]).toEqual([[{ n: 1 }, 3], []]);
+    });
+  });
+
+  test("migrate refuses options that it cannot read, and warns of an undefined filter", async () => {
+    const bucket = await newBucket();
+    using warn = spyOnWarnings();
+    const next = ({ n }) => ({ n: n + 10 });
+    for (const options of UNREADABLE) await expect(bucket.migrate(next, options)).rejects.toMatchObject(REFUSED);
+    expect(await bucket.migrate(next, { after: undefined, onProgress: undefined })).toMatchObject({ changed: 2 });
+    expect(warn.mock.calls).toEqual([]);
+    for (const name of ["where", "prefix"]) {
+      expect(await bucket.migrate(next, { [name]: undefined })).toMatchObject({ changed: 2 });
+      expect(warn.mock.calls.splice(0)).toEqual([[expect.stringContaining(`${name} is undefined`)]]);
+      warn.mockClear();
+    }
+  });
+
+  test("a value of another type than the index gets no advice to create a second index", async () => {
+    const bucket = await newBucket();
+    await bucket.indexes.create("byN", { fields: { n: "number" } });
+    await bucket.indexes.create("byS", { fields: { s: "string" } });
+    for (const where of [{ n: "1" }, { n: { gte: "1" } }, { n: { in: ["1"] } }, { n: true }, { s: 1 }]) {
+      const { code, message } = await bucket.find({ where }).catch((cause) => cause);
+      expect([code, message]).toEqual(["NO_INDEX", expect.stringContaining("Convert the value")]);
+      expect(message).not.toContain("indexes.create");
+    }
+  });
+});
+
+test("buckets.create warns of a place, except in the description of another bucket", async () => {
+  using warn = spyOnWarnings();
+  await client.buckets.create("model", { placement: "single", shard: undefined });
+  const { name: _, ...description } = (await client.buckets.list()).find(({ name }) => name === "model");
+  await client.buckets.create("copy", description);
+  expect(warn.mock.calls).toEqual([]);
+  await client.buckets.create("placed", { shard: 0 });
+  expect(warn.mock.calls).toEqual([[expect.stringMatching(/'shard'.*buckets\.move/)]]);
+});
