@@ -60,6 +60,16 @@ test("a lost lease after an error of the handler counts as a first one", () => {
   expect([once, lose(once)].map(({ entry }) => isSuspect(entry))).toEqual([false, true]);
 });
 
+test.each([3, 4, 5, 9])("a job with %d attempts is a suspect before a second lost lease can fail it", (attempts) => {
+  for (let errorCount = 0; errorCount <= attempts - 2; errorCount++) {
+    let job = waiting(0, attempts);
+    const run = (event) => (job = jobAfter(jobAfter(job, TAKEN, 0), event, NOW));
+    for (let i = 0; i < errorCount; i++) run({ kind: "repeated", error: "E", delayMs: 0 });
+    while (job.entry.attempt < attempts - 1) run({ kind: "leaseEnded" });
+    expect([errorCount, isSuspect(job.entry)]).toEqual([errorCount, true]);
+  }
+});
+
 test.each([
   ["waiting", waiting(1, 3), "taken removed"],
   ["running", running(1, 3), "taken renewed repeated failed returned leaseEnded done removed"],
