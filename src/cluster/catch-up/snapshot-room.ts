@@ -6,6 +6,14 @@
  * space suffices. The others ask again with each offer. A turn outlasts interruptions and changes of the leader,
  * because the received files stay. But if no snapshot advances for a while, the shard that has waited longest takes the
  * turns and the files of others. Main thread only.
+ *
+ * Invariants:
+ * - When a turn is given, the bytes that all turns lack fit into the free space. A shard that displaces others counts
+ *   their files as free. If other files take that space, the turn ends with its shard's next offer.
+ * - A snapshot that is no larger than the data it replaces waits only for space.
+ * - A larger one takes space for good, so it also waits for the shards that it would leave without room. It waits for
+ *   `ASKING_MS` at most if they have no offer, and otherwise until no snapshot has advanced for `GIVE_UP_MS`.
+ * - Only a shard whose snapshot fits displaces others, so one that can never fit destroys no files.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -133,14 +141,16 @@ export class SnapshotRoom {
 
   /**
    * A snapshot that is larger than the data it replaces takes room for good. Most snapshots fit if those that take
-   * none go first, and then those that replace the most. A shard that has no offer yet is expected to keep its size.
+   * none go first, and then those that replace the most. A shard that has no offer yet is expected to have grown
+   * by the size of this snapshot, as far as the room allows. A guess that is too high costs one wait of `ASKING_MS`.
    */
   #goesFirst(other: Share, own: Share, roomBytes: number, unreservedBytes: number): boolean {
     const grownBytes = own.wantedBytes - own.presentBytes;
     if (grownBytes <= 0 || other.hasTurn) return false;
     const isHindered = (byteCount: number): boolean =>
       byteCount > unreservedBytes - grownBytes && (byteCount <= roomBytes || unreservedBytes < roomBytes);
-    if (!this.#isWaiting(other)) return own.askedMs - own.waitingMs < this.#askingMs && isHindered(other.presentBytes);
+    const expectedBytes = Math.min(roomBytes, other.presentBytes + own.wantedBytes);
+    if (!this.#isWaiting(other)) return own.askedMs - own.waitingMs < this.#askingMs && isHindered(expectedBytes);
     const isEarlier = other.wantedBytes <= other.presentBytes || other.presentBytes > own.presentBytes;
     return isEarlier && isHindered(other.missingBytes);
   }

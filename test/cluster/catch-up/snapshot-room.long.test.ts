@@ -59,6 +59,30 @@ test.each([0, 1, 2])("a shard that has grown leaves the room to those that need 
   cluster.until(() => installedCount(cluster) === 3, 60_000);
 });
 
+test.each([
+  [
+    [5, 30],
+    [90, 55],
+  ],
+  [
+    [5, 40],
+    [80, 65],
+  ],
+])("a shard that has grown waits for the late offer of another that has grown: %p to %p", (before, after) => {
+  const cluster = behind(before, after);
+  const leader = cluster.running.find(({ lanes }) => lanes[1].group.role === "leader");
+  const { catchUp } = leader.lanes[1].group;
+  const wanted = new Set();
+  catchUp.carryOut = ({ snapshotsWanted }) => snapshotsWanted.map((to) => wanted.add(to));
+  giveRoomFor(cluster, 130, 50);
+  cluster.until(() => cluster.linesOf(cluster.late, "fetching a snapshot").length > 0);
+  cluster.settle(500);
+  delete catchUp.carryOut;
+  expect(wanted.size).toBe(1);
+  cluster.call(leader.name, (_, done) => done(catchUp.carryOut({ snapshotsWanted: [...wanted], install: null })));
+  cluster.until(() => installedCount(cluster) === 2, 120_000);
+});
+
 test("with room for all, the snapshots are fetched at once", () => {
   const cluster = behind([100, 100, 100]);
   giveRoomFor(cluster, 1000);
