@@ -73,6 +73,11 @@ test("a sign-in reads as few rows with 50,000 users as with 1,000", () => {
   expect(few.signIn).toBeLessThan(20);
 });
 
+test("deleting a row follows the references to it", () => {
+  const { code, errors } = run([BUN, "test", "./references.suite.ts"], folder, ENVIRONMENT);
+  expect({ code, errors }).toMatchObject({ code: 0, errors: expect.not.stringContaining("EnvelopeDB") });
+});
+
 test("the server signs up one of ten users with the same address, who can then sign in", async () => {
   await using server = Bun.spawn([BUN, "server.ts"], {
     cwd: folder,
