@@ -14,7 +14,7 @@ import { Feature } from "./api/features.ts";
 import { ConnectionOrdering, type KeyRight } from "./api/operation.ts";
 import type { QuorumOptions, ReadMode } from "./api/request.ts";
 import { NO_BYTES, Write } from "./api/write.ts";
-import type { Clients } from "./coordinator.ts";
+import type { Clients, WriteDelay } from "./coordinator.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { PROOF_OF } from "./reads/pending-reads.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
@@ -56,6 +56,16 @@ export class NodeClients implements Clients {
 
   queuedCount({ keyOrder }: ConnectionOrdering): number {
     return keyOrder?.waitingCount ?? 0;
+  }
+
+  delayOf(ordering: ConnectionOrdering): WriteDelay {
+    const groups = this.#node.lanes.map(({ group }) => group).filter(({ shard }) => ordering.hasUnderway(shard));
+    if (groups.some(({ locks }) => locks.hasDelayed(ordering.id))) return "delayed";
+    return groups.every(({ accepting }) => accepting) ? "none" : "unknown";
+  }
+
+  onDelay(ordering: ConnectionOrdering, run: () => void): void {
+    ordering.onDelay = run;
   }
 
   endOrdering(ordering: ConnectionOrdering): void {

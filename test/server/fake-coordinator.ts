@@ -157,6 +157,12 @@ export class FakeCoordinator implements Coordinator {
     this.choices.push(mode === "stale" ? `stale ${staleMs}` : mode);
   }
 
+  delayOf() {
+    return "none";
+  }
+
+  onDelay(): void {}
+
   queuedCount(): number {
     return 0;
   }

@@ -87,7 +87,7 @@ export class BinarySession {
     this.#guard = guard;
     this.#coordinator = services.coordinator;
     this.#sink = sink;
-    this.pending = new PendingRequests(services.clock, sink);
+    this.pending = new PendingRequests(services.clock, sink, () => this.#isDelayed());
     const parts = { ...services, pending: this.pending, sink, guard };
     this.transactions = new TransactionRequests(parts);
     this.watches = new ClientWatches(parts);
@@ -95,8 +95,15 @@ export class BinarySession {
     this.messages = new ClientMessages(parts);
     this.#past = new PastRequests(parts);
     this.keys = new KeyRequests(parts);
+    this.#coordinator.clients.onDelay(this.keys.ordering, () => this.pending.writeDelayed());
     this.scans = new ClientScans(parts);
     this.#parts = { ...parts, keys: this.keys, transactions: this.transactions, waits: this.waits };
+  }
+
+  /** A leader on another node does not report a delay, so one is assumed while this client has a transaction. */
+  #isDelayed(): boolean {
+    const delay = this.#coordinator.clients.delayOf(this.keys.ordering);
+    return delay === "delayed" || (delay === "unknown" && this.transactions.count > 0);
   }
 
   /** Whether the client is identified or need not be. */
