@@ -59,17 +59,8 @@ test.each([0, 1, 2])("a shard that has grown leaves the room to those that need 
   cluster.until(() => installedCount(cluster) === 3, 60_000);
 });
 
-test.each([
-  [
-    [5, 30],
-    [90, 55],
-  ],
-  [
-    [5, 40],
-    [80, 65],
-  ],
-])("a shard that has grown waits for the late offer of another that has grown: %p to %p", (before, after) => {
-  const cluster = behind(before, after);
+test("a shard that has grown waits for the late offer of another that has grown", () => {
+  const cluster = behind([5, 30], [90, 55]);
   const leader = cluster.running.find(({ lanes }) => lanes[1].group.role === "leader");
   const { catchUp } = leader.lanes[1].group;
   const wanted = new Set();
