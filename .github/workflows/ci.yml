@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [check, quick, test, long, process, package, tour, sdk, sim, client, costs]
+        step: [check, quick, test, long, process, package, tour, sdk, sim, client, costs, compile]
         bun: [pinned, latest]
         exclude:
           # This step compares lib/ with a new build, which depends on the version of the bundler.
