@@ -168,8 +168,8 @@ async function filled(db, [options, valueWith]) {
   const quorum = await create("quorum", { consistency: "quorum" });
   const ledger = await create("ledger", { integrity: "ledger" });
   const queue = db.queue("jobs", options);
-  await bucket.indexes.create("byN", { fields: { n: "number" } });
-  await bucket.indexes.create("byVector", { fields: { vector: VECTOR }, prefix: "key" });
+  await db.bucket("main").indexes.create("byN", { fields: { n: "number" } });
+  await db.bucket("main").indexes.create("byVector", { fields: { vector: VECTOR }, prefix: "key" });
   const newestVersion = async () => {
     await using snapshot = await db.snapshot();
     return snapshot.version;
