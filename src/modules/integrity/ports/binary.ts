@@ -36,12 +36,12 @@ export const INTEGRITY_HANDLERS = handlersFor(INTEGRITY_REQUESTS, (session, id, 
   pending.openReadCount += 1;
   const answering = answerIntegrity(coordinator, question);
   const hasValues = question.type === "ledgerRecords" || question.type === "prove";
-  pending.afterWrites("bucket" in request ? request.bucket : null, () =>
+  const start = (): void =>
     runCatching(hasValues ? withinAccount(sink.readAccount, answering) : answering, (outcome) => {
       pending.readAnswered(bytesIn(outcome));
       done(outcome);
-    }),
-  );
+    });
+  pending.afterWrites("bucket" in request ? request.bucket : null, start, "andDelayed");
 });
 
 function problemOf(request: IntegrityRequest, { limits }: SessionParts): BinaryReply | null {
