@@ -31,8 +31,8 @@ if (!existsSync(EVIDENCE_FILE)) {
 const { trust, heads } = JSON.parse(readFileSync(EVIDENCE_FILE, "utf8"));
 await using db = await database({ trust, heads });
 
-await db.buckets.create("roles", { ifAbsent: true, placement: "single" });
-await db.buckets.create("grants", { ifAbsent: true, integrity: "ledger" });
+await db.buckets.create("roles", { ifAbsent: true, group: "audit" });
+await db.buckets.create("grants", { ifAbsent: true, integrity: "ledger", group: "audit" });
 const grants = db.bucket<Grant>("grants");
 
 const key = `grant/${crypto.randomUUID()}`;

@@ -24,9 +24,9 @@ class SoldOut extends Error {}
 const address = process.env["ENVELOPEDB"];
 await using db: Database = address ? await connect({ nodes: [address] }) : await open({ path: "./shop-data" });
 
-// Single buckets share a shard, so a transaction over them takes one sync with any number of cores.
-await db.buckets.create("products", { ifAbsent: true, placement: "single" });
-await db.buckets.create("orders", { ifAbsent: true, placement: "single" });
+// The buckets of a group share a shard, so a transaction over them takes one sync with any number of shards.
+await db.buckets.create("products", { ifAbsent: true, group: "shop" });
+await db.buckets.create("orders", { ifAbsent: true, group: "shop" });
 await db.buckets.create("carts", { ifAbsent: true, consistency: "quorum" });
 const products = db.bucket<Product>("products");
 const carts = db.bucket<number>("carts");

@@ -27,10 +27,11 @@ function sessionKey(token: string): string {
 
 /** Creates what is missing, so it runs at every start. */
 export async function openStore(db: Database) {
-  // Single buckets share a shard with the queues, so a transaction over them takes one sync with any number of cores.
+  // The buckets of a group share a shard, so a transaction over them takes one sync with any number of shards.
   // A unique index also needs a bucket in one shard.
-  await db.buckets.create("members", { ifAbsent: true, placement: "single" });
-  await db.buckets.create("sessions", { ifAbsent: true, placement: "single" });
+  await db.buckets.create("members", { ifAbsent: true, group: "app" });
+  await db.buckets.create("sessions", { ifAbsent: true, group: "app" });
+  await db.buckets.create("queues", { ifAbsent: true, group: "app", queues: true });
   const members = db.bucket<Member>("members");
   const sessions = db.bucket<string>("sessions");
   const welcomes = db.queue<string>("welcome");

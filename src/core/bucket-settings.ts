@@ -61,6 +61,7 @@ export const PLACEMENT_FEATURE = 22;
 export const INTEGRITY_FEATURE = 24;
 export const CACHE_FEATURE = 80;
 export const QUEUES_FEATURE = 160;
+export const GROUP_FEATURE = 221;
 /** The records in a block of a ledger that was created without `batch`. */
 export const DEFAULT_BATCH = 1000;
 
@@ -128,6 +129,16 @@ const MAXMEMORY_POLICY = choice([
 const SWITCH: SettingType<"off" | "on", "off" | "on", "off" | "on" | boolean> = {
   ...choice(["off", "on"]),
   parse: (text) => (/^(on|true|yes)$/i.test(text) ? "on" : /^(off|false|no)$/i.test(text) ? "off" : null),
+};
+
+const GROUP: SettingType<string> = {
+  form: "text",
+  unset: "",
+  unsetText: "none",
+  syntax: "a name of up to 64 ASCII letters, digits, hyphens and underscores",
+  parse: (text) => (/^[\w-]{0,64}$/.test(text) ? text : null),
+  show: String,
+  display: String,
 };
 
 /** The first word is the default. */
@@ -360,6 +371,18 @@ const TABLE = [
     isChangeable: false,
     isCopiedToShards: false,
   },
+  {
+    field: "group",
+    name: "group",
+    word: "group",
+    label: "Group",
+    description: "A new bucket with a group lies in a single shard: that of the group's oldest bucket.",
+    type: GROUP,
+    right: "admin",
+    feature: GROUP_FEATURE,
+    isChangeable: false,
+    isCopiedToShards: false,
+  },
 ] as const satisfies readonly BucketSetting<string>[];
 
 type Row = (typeof TABLE)[number];
@@ -392,6 +415,7 @@ const ORDERED_FIELDS: typeof QUORUM_FIELDS = [
   "placement",
   "integrity",
   "queues",
+  "group",
   ...CACHE_FIELDS,
 ];
 
@@ -420,11 +444,12 @@ export function parseSettings(given: GivenSettings): Partial<BucketSettings> | s
 
 /** Why a bucket cannot be created with these settings together, or null. */
 export function contradictionIn(settings: Partial<BucketSettings>): string | null {
-  const { integrity = "none", batch = 0, placement, durability = SYNC } = settings;
+  const { integrity = "none", batch = 0, placement, group, durability = SYNC } = settings;
   const conflict = kindConflictIn(settings) ?? evictionConflictIn(settings);
   if (conflict !== null) return conflict;
   if (isForQueues(settings) && integrity !== "none") return "a bucket for queues has no integrity";
   if (isForQueues(settings) && placement === "spread") return kindRefusal(settings, "spreading");
+  if (group && placement === "spread") return "a bucket with a group lies in a single shard, so it cannot be spread";
   if (integrity !== "ledger" && batch !== 0) return "only a ledger has a batch";
   if (integrity === "ledger" && durability !== SYNC) return "the durability of a ledger is sync";
   return integrity !== "none" && placement === "spread" ? "a bucket with integrity lies in a single shard" : null;

@@ -1,12 +1,17 @@
 /**
  * Collects the figures of this node from its parts and from shared memory. It waits for no other thread. Main thread.
  */
+import type { BucketRef } from "../cluster/api/request.ts";
+import type { Coordinator } from "../cluster/coordinator.ts";
+import { moveRefusal } from "../cluster/growth/move-rules.ts";
+import { isQuorum } from "../core/bucket-kinds.ts";
 import type { UnconfirmedDrop } from "../core/reports/quorum-report.ts";
 import { at } from "../core/assert.ts";
 import type {
   ConnectionFigures,
   NodeFigures,
   PeerFigures,
+  PlaceFigures,
   ShardFigures,
   StoreFigures,
   ThreadFigures,
@@ -86,6 +91,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
       const count = coordinator.status.keyEstimates.of(bucket);
       return count === null ? [] : { bucket: bucket.name, keys: count.keys, expiring: count.expiring };
     }),
+    ...placeFigures(coordinator),
     ...quorumFigures(core, local),
     ...dropFigures(coordinator.inRing?.unconfirmedDrops ?? []),
   };
@@ -104,6 +110,27 @@ export function peerFigures({ coordinator, groups }: NodeCore["node"]): readonly
       ...(handicap !== null && { handicap }),
     };
   });
+}
+
+function placeFigures({ buckets, status }: Coordinator): Pick<NodeFigures, "places" | "hasShardsFromCores"> {
+  const { shardCount, hasShardsFromCores } = status;
+  if (shardCount === 1) return {};
+  const places = buckets.list().flatMap((bucket) => {
+    const { name, shard, settings } = bucket;
+    if (isQuorum(settings) || (shard === null && settings.group === "")) return [];
+    return {
+      bucket: name,
+      shard,
+      ...(settings.group && { group: settings.group }),
+      moves: movesOf(bucket, shardCount),
+    };
+  });
+  return { places, ...(hasShardsFromCores && { hasShardsFromCores }) };
+}
+
+function movesOf(bucket: BucketRef, shardCount: number): PlaceFigures["moves"] {
+  if (moveRefusal(bucket, { kind: "spread" }, shardCount) === null) return "spread";
+  return moveRefusal(bucket, { kind: "shard", shard: 0 }, shardCount) === null ? "shard" : "none";
 }
 
 function dropFigures(unconfirmedDrops: readonly UnconfirmedDrop[]): Pick<NodeFigures, "unconfirmedDrops"> {

@@ -48,7 +48,7 @@ export function settingsOf(
     poolBytes: shape.poolBytes ?? POOL_BYTES,
     clusterName: CLUSTER,
     durability: SYNC,
-    syncsAllPins: true,
+    syncsAllPins: shape.syncsAllPins ?? true,
     peerAddress: addressOf(nodeName),
     peers: names.map((name) => ({ name, address: addressOf(name) })),
   };

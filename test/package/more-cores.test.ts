@@ -71,7 +71,7 @@ function start(...args) {
 
 test("the application runs in memory", () => expectApplicationToRun());
 
-test("the application and the examples run on twelve cores, where only a size limit places a bucket", async () => {
+test("the application and the examples run on twelve cores, where a bucket is spread only on request", async () => {
   const base = await freeBasePort();
   const address = `127.0.0.1:${base}`;
   const ports = ["--client", address, "--peer", `127.0.0.1:${base + 100}`, "--http", "127.0.0.1:0"];
@@ -84,7 +84,7 @@ test("the application and the examples run on twelve cores, where only a size li
     [{ quotaKeys: 9 }, 1],
     [{ maxmemory: "2MiB" }, 1],
     [{ quotaKeys: 9, placement: "spread" }, 4],
-    [{ quotaBytes: 0, rate: 9 }, 4],
+    [{ quotaBytes: 0, rate: 9 }, 1],
   ];
   for (const [i, [settings, width]] of cases.entries()) {
     await db.buckets.create(`b${i}`, settings);

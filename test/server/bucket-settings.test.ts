@@ -15,6 +15,7 @@ const TEXTS = {
   integrity: "state",
   consistency: "quorum",
   queues: "on",
+  group: "shop",
 };
 /** Two values of each changeable setting that is a text. `evict` needs a quota. */
 const CHANGED_TEXTS = { evict: ["lru", "expiring"], maxmemoryPolicy: ["allkeys-lru", "volatile-ttl"] };

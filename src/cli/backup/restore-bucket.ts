@@ -51,10 +51,10 @@ export async function createAnew(links: Links, bucket: SavedBucket, checkPresent
 async function replace(links: Links, { name, profile }: SavedBucket, before: Identity): Promise<void> {
   const { link } = links;
   const fixed = settingsWhere(profile, (row, value) => !row.isChangeable && isSet(row, value));
-  // The server's default integrity must not apply, and a bucket that was asked to be spread remembers that.
+  // The server's default integrity must not apply.
   const exact = {
     integrity: "none",
-    ...(profile.placement && { placement: profile.placement }),
+    ...chosenPlacement(profile),
     ...fixed,
     ...farLimits(profile),
   } as const;
@@ -76,9 +76,16 @@ async function replace(links: Links, { name, profile }: SavedBucket, before: Ide
   await send(["BUCKET", "CREATE", name], fixed);
 }
 
+/** A bucket that was spread on request or by a move is spread again, unless it belongs to a group. */
+function chosenPlacement({ group, placement, moveCount, width = 1 }: SavedBucket["profile"]): Partial<BucketSettings> {
+  if (group) return { placement: "single" };
+  if (placement !== undefined) return { placement };
+  return moveCount !== undefined && width > 1 ? { placement: "spread" } : {};
+}
+
 /** The server chooses the shard of a bucket by whether it has a size limit. These limits do not hinder the load. */
 function farLimits(profile: SavedBucket["profile"]): Partial<BucketSettings> {
-  if (profile.placement !== "single" && !isForQueues(profile)) return {};
+  if (chosenPlacement(profile).placement !== "single" && !isForQueues(profile)) return {};
   return Object.fromEntries(SIZE_LIMITS.filter((field) => profile[field]).map((field) => [field, COUNT_MAX]));
 }
 

@@ -95,10 +95,13 @@ async function createScratch(
     if (reply.kind !== "error") return;
     throw new EnvelopeError("UNAVAILABLE", `BUCKET ${action} ${name} failed: ${reply.code} ${reply.message}`);
   };
-  const settings = level === undefined ? [] : ["CONSISTENCY", "quorum"];
+  const settings = level === undefined ? ["PLACEMENT", "spread"] : ["CONSISTENCY", "quorum"];
   using client = await RespClient.connect({ targets, replyTimeoutMs: BUCKET_MS_MAX });
   const created = await withRetries({ giveUpAfterMs: STUCK_MS_MAX, signal, onRetry: printWarning }, async () => {
-    const reply = await client.command("BUCKET", "CREATE", name, ...settings);
+    let reply = await client.command("BUCKET", "CREATE", name, ...settings);
+    // A server without placements refuses the option, and spreads every bucket.
+    if (level === undefined && reply.kind === "error" && reply.message.includes("syntax"))
+      reply = await client.command("BUCKET", "CREATE", name);
     if (mayPass(reply)) throwIfError("CREATE", reply);
     return reply;
   });

@@ -138,8 +138,8 @@ export class SessionWriter {
     const { caller, bucket } = this.#calls;
     const describe = plainCall("read", { type: "describeBucket", bucket, countKeys: false });
     const described = await outcomeOf(caller.perform(describe, this.#call, ["buckets"]));
-    if (described instanceof EnvelopeError || described.buckets[0]?.more?.some(([name]) => name !== "placement"))
-      return false;
+    if (described instanceof EnvelopeError) return false;
+    if (described.buckets[0]?.more?.some(([name]) => name !== "placement" && name !== "group")) return false;
     const list = plainCall("read", { type: "listIndexes", bucket });
     const listed = await outcomeOf(caller.perform(list, this.#call, ["indexes"]));
     return !(listed instanceof EnvelopeError || listed.indexes.some(({ definition }) => JSON.parse(definition).unique));

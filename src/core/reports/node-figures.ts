@@ -70,6 +70,16 @@ export interface NeededCertificate {
   readonly until: string;
 }
 
+/** Where a bucket lies that is in one shard or has a group. */
+export interface PlaceFigures {
+  readonly bucket: string;
+  /** Null if it lies in several. */
+  readonly shard: number | null;
+  readonly group?: string;
+  /** The kinds of move that it accepts: over all shards, only into another shard, or none. */
+  readonly moves: "spread" | "shard" | "none";
+}
+
 export interface NodeFigures {
   readonly version: string;
   readonly bunVersion: string;
@@ -127,6 +137,10 @@ export interface NodeFigures {
   readonly shards: readonly ShardFigures[];
   /** The last estimates of the buckets, over all shards of the cluster. Older releases do not report them. */
   readonly keys?: readonly { readonly bucket: string; readonly keys: number; readonly expiring: number }[];
+  /** Absent with one shard, and in older releases. */
+  readonly places?: readonly PlaceFigures[];
+  /** The shards were not asked for, so new buckets begin in shard 0. Older releases do not report it. */
+  readonly hasShardsFromCores?: true;
   /** Absent without a quorum bucket. */
   readonly quorum?: NodeQuorumFigures;
   /** Absent if there are none. They may outlast the last quorum bucket. */

@@ -31,8 +31,10 @@ export const NUMBERED_BUCKETS: readonly string[] = Array.from({ length: 16 }, (_
 
 /** The settings that were set for a bucket. */
 export interface Profile extends Partial<BucketSettings> {
-  /** The shard of a named bucket with the placement `single`, chosen by the node that created it. */
+  /** The shard of a named bucket with the placement `single`, chosen by its group or by the node that created it. */
   readonly shard?: number | null;
+  /** The oldest bucket of a group has the lowest rank. It is the seed, unless the bucket has replaced another. */
+  readonly groupRank?: number;
   /** The number of shards of a spread bucket. If it is absent, the count at the birth of the database holds. */
   readonly width?: number;
   /** Whether the slots of Redis Cluster place the keys. */
@@ -68,7 +70,7 @@ export interface Profile extends Partial<BucketSettings> {
 export const PROFILE_FACTS: Readonly<Record<Exclude<keyof Profile, keyof BucketSettings>, true>> = {
   shard: true, width: true, hasSlots: true, moveCount: true, movedAt: true, isArriving: true, isHidden: true,
   ifId: true, ifRevision: true, operatorLimits: true, replacedId: true, indexes: true, schema: true,
-  earlierOrigins: true, selects: true,
+  earlierOrigins: true, selects: true, groupRank: true,
 };
 
 export interface BucketEntry {

@@ -268,7 +268,9 @@ export function visibleFigures(figures: NodeFigures, principal: Principal): Node
   }
   const keys = figures.keys?.filter(({ bucket }) => principal.may(Right.read, bucket, null)) ?? [];
   const unconfirmedDrops = figures.unconfirmedDrops?.filter(({ bucket }) => principal.sees(bucket));
-  const visible = { ...figures, operations: [...merged.values()], keys, ...(unconfirmedDrops && { unconfirmedDrops }) };
+  const places = figures.places?.filter(({ bucket }) => principal.sees(bucket));
+  const optional = { ...(unconfirmedDrops && { unconfirmedDrops }), ...(places && { places }) };
+  const visible = { ...figures, operations: [...merged.values()], keys, ...optional };
   const { quorum } = figures;
   if (quorum === undefined) return visible;
   const buckets = quorum.buckets.filter(({ name }) => principal.sees(name));

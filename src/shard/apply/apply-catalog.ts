@@ -32,6 +32,7 @@ import { arrivalKey } from "../../record/system/arrival-format.ts";
 import { decodeRetirement } from "../../record/system/retirement-format.ts";
 import type { CommandContext } from "../command-context.ts";
 import { putIntoRing } from "./apply-ring.ts";
+import { placedInGroup } from "./bucket-groups.ts";
 import { keptVersions, schemaKey } from "../../record/system/schema-format.ts";
 import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
 import { fencedBucket } from "../../record/command-format.ts";
@@ -102,10 +103,8 @@ export function applyCreateBucket(context: CommandContext): Result | null {
   const quotaKey = utf8(`${QUOTA_PREFIX}${name}`);
   const quota = context.systemValue(quotaKey);
   const id = nextId(context);
-  const limited =
-    quota === null
-      ? profile.value
-      : { ...(isRecord(profile.value) ? profile.value : {}), ...(decode(quota) as object) };
+  const placed = placedInGroup(context.store, profile.value);
+  const limited = quota === null ? placed : { ...(isRecord(placed) ? placed : {}), ...(decode(quota) as object) };
   // With a quota, the revision makes the entry newer than the one that the creating node assumes.
   const stored = setBucket(context, name, limited, bucketEntry(id, null, limited, quota === null ? 0 : 1));
   if (stored !== OK) return stored;
@@ -125,7 +124,7 @@ function replaceBucket(context: CommandContext, name: string, given: Readonly<Re
   const conflict = kindConflictIn(profile);
   if (conflict !== null) return errorResult("INVALID_ARGUMENT", conflict);
   const id = nextId(context);
-  const entry = bucketEntry(id, null, profile, 0);
+  const entry = bucketEntry(id, null, placedInGroup(context.store, profile, known), 0);
   const versions = keptVersions(known.profile?.schema);
   const byteCount = FIXED_BYTES + 6 * name.length + entry.length + versions.length * SCHEMA_KEY_BYTES;
   const versionCount = WRITES_MAX + versions.length;

@@ -45,7 +45,9 @@ test("the option, a unique index and the queues share shard 0, also after a rest
   const [source, target] = [await start(TWELVE_CORES), await start(TWELVE_CORES)];
   await using db = await connectTo(source);
   await db.buckets.create("byOption", SINGLE);
-  for (const name of ["byIndex", "limitedIndex", "spread"]) await db.buckets.create(name);
+  for (const name of ["byIndex", "spread"]) await db.buckets.create(name);
+  await db.buckets.create("limitedIndex");
+  await db.buckets.move("limitedIndex", { shard: 1 });
   await db.buckets.alter("limitedIndex", { quotaKeys: 100 });
   for (const name of ["byIndex", "limitedIndex"]) await db.bucket(name).indexes.create("byEmail", UNIQUE);
   await db.queue("mail").add("hello");

@@ -490,3 +490,36 @@ test("no node may stop while a certificate has expired", () => {
   report.timeMs = 1_001;
   expect(new CatchUp().obstacles(figures)).toEqual([expect.stringContaining("that n3 depends on has expired")]);
 });
+
+test.each([
+  ["spread", /'orders' has the most requests .* BUCKET MOVE orders SPREAD$/],
+  ["shard", /'orders' .* cannot be spread.* BUCKET MOVE orders SHARD 1$/],
+  ["none", /'orders' .* cannot move/],
+])("the advice for a busy thread names its busiest bucket, which accepts the move %s", (moves, advice) => {
+  const [earlier, now] = [999, 1000].map((seconds) => {
+    const figures = figuresAt(seconds, ["n1", "n1"]);
+    const { report } = figures.nodes[0];
+    const operations = Object.entries({ calm: 1, orders: 5, elsewhere: 9 }).map(([bucket, rate]) => ({
+      ...{ protocol: "resp", command: "get", bucket, kind: "read", latencies: times(rate * seconds, 10) },
+    }));
+    const places = operations.map(({ bucket }) => ({ bucket, shard: Number(bucket === "elsewhere"), moves }));
+    const threads = [0.95, 0.1].map((share) => ({ rings: {}, cpuMs: 1000 * seconds * share }));
+    Object.assign(report, { cores: 8, threads, operations, places });
+    for (const shard of report.shards) shard.thread = shard.shard;
+    return figures;
+  });
+  expect(diagnose(earlier, now).find(({ check }) => check === "capacity").findings[0].advice).toMatch(advice);
+});
+
+test.each([
+  [0, undefined, 1],
+  [0, true, 0],
+  [1, true, 1],
+])("all data in shard %d, with shards from cores %p, draws %d findings", (shard, hasShardsFromCores, count) => {
+  const now = figuresAt(1000);
+  for (const { report } of now.nodes) {
+    Object.assign(report, { hasShardsFromCores });
+    report.shards[shard].storage.tableBytes = 1e9;
+  }
+  expect(diagnose(null, now).find(({ check }) => check === "shard-balance").findings).toHaveLength(count);
+});

@@ -60,3 +60,9 @@ test("the figures name no quorum bucket that the user cannot see", () => {
   const shown = (sees) => JSON.stringify(visibleFigures(report, { mayEverywhere: () => false, sees: () => sees }));
   expect([shown(true).match(/carts/g).length, shown(false).match(/carts/g)]).toEqual([2, null]);
 });
+
+test("the figures name no place or group of a bucket that the user cannot see", () => {
+  const places = ["own", "foreign"].map((bucket) => ({ bucket, shard: 1, group: "shop", moves: "spread" }));
+  const principal = { mayEverywhere: () => false, sees: (bucket) => bucket === "own" };
+  expect(visibleFigures({ ...healthy().nodes[0].report, places }, principal).places).toEqual([places[0]]);
+});
