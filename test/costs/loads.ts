@@ -81,6 +81,8 @@ const hasLetters = (turns: readonly Turn[]): Exchange[] => [
   [`GETRANGE large 1 ${turns.length + 1}`, `${"c".repeat(turns.length)}a`],
 ];
 
+const hasFeatures = (setUp: SetUp): boolean =>
+  setUp !== SET_UPS.plain && setUp !== SET_UPS["four shards"] && !setUp.cores;
 const SCHEMAS = { reason: "A bucket with a schema refuses collections.", has: ({ schema }) => schema !== undefined };
 const DOCUMENT: Exchange[] = [['SET doc {"n":0}', "OK"]];
 const hasField = (): Exchange[] => [["GET doc", '{"n":1}']];
@@ -103,7 +105,7 @@ function besideWriter(read: (bucket: ReturnType<Database["bucket"]>) => Promise<
   return {
     skips: {
       reason: "These set-ups differ from a plain one in their writes, which it does not wait for.",
-      has: (setUp) => setUp !== SET_UPS.plain && setUp !== SET_UPS["four shards"],
+      has: hasFeatures,
     },
     buckets: ["log"],
     before: [
@@ -287,7 +289,7 @@ export const LOADS: Record<string, Load> = {
     isHeavy: true,
     skips: {
       reason: "These set-ups differ from a plain one in a bucket that it does not use.",
-      has: (setUp) => setUp !== SET_UPS.plain && setUp !== SET_UPS["four shards"],
+      has: hasFeatures,
     },
     before: QUEUES,
     call: (db, { key }, attempted) => addAndRun(db, key, attempted),
@@ -384,7 +386,7 @@ function checkedSignUp(count: (tx: Transaction, db: Database, phone: number) => 
     isHeavy: true,
     skips: {
       reason: "The other set-ups add to it what they add to a sign-up.",
-      has: (setUp) => setUp !== SET_UPS.plain && setUp !== SET_UPS["four shards"],
+      has: hasFeatures,
     },
     unique: "phone",
     buckets: ["guards"],

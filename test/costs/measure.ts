@@ -1,7 +1,6 @@
 /** Measures one cell or lasting load. Each has a new cluster, so its figures do not depend on those that ran before it. */
-import { SET_UPS } from "../server/resp/set-ups.ts";
 import { type SimulatedPeer, SYNC_MS } from "../server/resp/simulated-ports.ts";
-import { type Cell, CLIENTS, type Cost, figureText } from "./cells.ts";
+import { type Cell, CLIENTS, type Cost, figureText, SET_UPS } from "./cells.ts";
 import { startCounting } from "./counters.ts";
 import { type Course, type Lasting, LASTING_MS } from "./lasting.ts";
 import { BUCKET, COUNT, type Exchange, type Load, LOADS, type Turn } from "./loads.ts";

@@ -44,6 +44,15 @@ test("a set-up may cost three times as much as the plain one, in each measure", 
   ]);
 });
 
+test("eight cores may cost a quarter more than two, whatever the exceptions say", () => {
+  const large = "order / eight cores / a leader / 20 clients";
+  const exception = { ...EXCEPTION, loads: ["order"], setUps: ["eight cores"] };
+  expect(brokenRules(tableOf({ [large]: { waits: 1.5 } }), [])).toEqual([]);
+  expect(brokenRules(tableOf({ [large]: { waits: 1.6 } }), [exception])).toEqual([
+    `${large}: 1.6 waits, over 1.25 times the 1.2 of "two cores"`,
+  ]);
+});
+
 test("a set-up is compared with the plain one that has as many shards, in the same place", () => {
   const costs = tableOf({
     "incr / four shards / a leader / 20 clients": { waits: 10 },

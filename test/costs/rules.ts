@@ -5,6 +5,7 @@ import {
   CLIENTS,
   type Cost,
   type Costs,
+  LARGE_NODE,
   isUsual,
   MEASURES,
   type Measure,
@@ -14,6 +15,8 @@ import {
 
 const RECORD_FACTOR_MAX = 1.25;
 const RULE_FACTOR_MAX = 3;
+/** More cores must not slow an application down. No exception lifts this bound. */
+const LARGE_NODE_FACTOR_MAX = 1.25;
 /** A brief run keeps one in so many repeating cells, so that it still visits each set-up and each column. */
 const REPEATS_STRIDE = 11;
 /** The rules compare a figure with at least the cost of one small script, because a request may cost nothing. */
@@ -61,13 +64,16 @@ function breaksRule(costs: Costs, cell: Cell, measure: Measure): boolean | undef
   const cost = costs.get(nameOf(cell));
   const baseline = costs.get(nameOf(baselineOf(cell)));
   if (cost === undefined || baseline === undefined) return undefined;
-  return exceeds(cost[measure], RULE_FACTOR_MAX * Math.max(baseline[measure], LEAST[measure]));
+  return exceeds(cost[measure], factorOf(cell) * Math.max(baseline[measure], LEAST[measure]));
 }
+
+const factorOf = ({ setUp }: Cell): number => (setUp === LARGE_NODE ? LARGE_NODE_FACTOR_MAX : RULE_FACTOR_MAX);
 
 /** The margin absorbs the error of a binary fraction, as in 3 × 1.2. */
 const exceeds = (figure: number, most: number): boolean => figure > most + 1e-9;
 
 function covers({ rule, loads, setUps }: Exception, cell: Cell): boolean {
+  if (cell.setUp === LARGE_NODE) return false;
   return rule === ruleOf(cell) && loads.includes(cell.load) && setUps.includes(cell.setUp);
 }
 
@@ -84,7 +90,7 @@ export function brokenRules(costs: Costs, exceptions: readonly Exception[]): str
         crowds: `with ${CLIENTS} clients`,
         places: "on a follower",
       };
-      return `${found}, over ${RULE_FACTOR_MAX} times the ${costs.get(nameOf(baseline))[measure]} ${others[ruleOf(cell)]}`;
+      return `${found}, over ${factorOf(cell)} times the ${costs.get(nameOf(baseline))[measure]} ${others[ruleOf(cell)]}`;
     }),
   );
 }

@@ -23,6 +23,7 @@ export class SteadyCluster extends SetUpCluster {
   constructor(setUp: SetUp) {
     super(setUp);
     this.setDelays({});
+    if (this.running.length === 1) return;
     for (const [shard, name] of LEADERS.slice(0, this.running[0].lanes.length).entries()) {
       this.until(() => this.running.some(({ lanes }) => lanes[shard].group.accepting));
       if (this.leaderOf(shard) !== name) this.must(name, ({ members }) => members.transferShard(shard, name));

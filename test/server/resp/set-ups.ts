@@ -1,9 +1,12 @@
 /** The set-ups in which pipelines share their commits, on three simulated nodes. */
+import { defaultShards } from "../../../src/node/resource-plan.ts";
 import { type SimulatedPeer, SimulatedPorts } from "./simulated-ports.ts";
 
 export interface SetUp {
   readonly bucket?: string;
   readonly isSpread?: true;
+  /** A single node has chosen its shards for so many cores, and its buckets are created without a placement. */
+  readonly cores?: number;
   readonly events?: string;
   readonly schema?: string;
   readonly unique?: string;
@@ -35,13 +38,17 @@ export class SetUpCluster extends SimulatedPorts {
   readonly #setUp: SetUp;
 
   constructor(setUp: SetUp, shape = {}) {
-    super(3, setUp.isSpread ? 4 : 1, { notifyKeyspaceEvents: setUp.events ?? "" }, shape);
+    const { cores, isSpread, events = "" } = setUp;
+    const shardCount = cores ? defaultShards({ cores, memory: null }, 0) : isSpread ? 4 : 1;
+    const defaults = cores && { hasShardsFromCores: true, syncsAllPins: false };
+    super(cores ? 1 : 3, shardCount, { notifyKeyspaceEvents: events }, { ...defaults, ...shape });
     this.#setUp = setUp;
   }
 
   createBucket(name: string, more = ""): void {
-    const { bucket = "", isSpread, schema, unique } = this.#setUp;
-    const words = `BUCKET CREATE ${name} PLACEMENT ${isSpread ? "spread" : "single"} ${bucket} ${more}`;
+    const { bucket = "", isSpread, cores, schema, unique } = this.#setUp;
+    const placement = cores ? "" : `PLACEMENT ${isSpread ? "spread" : "single"}`;
+    const words = `BUCKET CREATE ${name} ${placement} ${bucket} ${more}`;
     const commands = [words.replace(/ +/g, " ").trim(), ...(schema ? [`BUCKET SCHEMA ADD ${name} ${schema}`] : [])];
     const replies = this.connect("n1").pipeline(...commands);
     if (replies.some((reply) => reply !== "OK" && reply !== "1")) throw new Error(replies.join());
