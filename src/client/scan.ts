@@ -87,7 +87,8 @@ class Walk {
     const { nodes, routes } = this.#caller;
     const isQuorum = routes.isQuorum(this.#request.bucket);
     const refusers = new Set<string>();
-    let preferred = isQuorum && this.#stream === null ? nodes.nearNode() : null;
+    let preferred: string | null = null;
+    if (this.#stream === null) preferred = isQuorum ? nodes.nearNode() : routes.leaderOfAll(this.#request.bucket);
     for (let attempt = 0; ; attempt++) {
       const stream: PageStream = this.#stream ?? (await this.#open(preferred, avoided, deadline));
       const outcome = await stream.next(deadline);

@@ -297,8 +297,10 @@ export function toolCaller(options: LinkOptions): Promise<RetryingCaller> {
   const open = (_: string, events: ChannelEvents): Promise<Channel> =>
     openSocketChannel(settings, targets[opened++ % targets.length]!.address, {
       closed: (reason) => events.closed(reason),
-      learned: (topology) =>
-        events.learned({ ...topology, members: topology.members.map((one) => ({ ...one, clientAddress: "" })) }),
+      learned: (topology, node) => {
+        const members = topology.members.map((one) => ({ ...one, clientAddress: "" }));
+        events.learned({ ...topology, members }, node);
+      },
     });
   const retrying = (error: EnvelopeError, channel: Channel): void => {
     options.onRetry(`${channel.node}: ${error.code} ${error.message}`);

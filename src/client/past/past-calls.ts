@@ -1,7 +1,7 @@
 /** The requests that read one bucket at one moment. */
 import type { KeyOperation, OperationReply, ScanReplyEntry } from "../../wire/binary-messages.ts";
 import type { PastPoint } from "../../wire/binary-request-format.ts";
-import { type Call, type RetryingCaller, expected, plainCall, type ReplyOf } from "../transport/retrying-caller.ts";
+import { type Call, type RetryingCaller, expected, bucketRead, type ReplyOf } from "../transport/retrying-caller.ts";
 import type { CallOptions, CountOptions, PastTime, ScanOptions } from "../database.ts";
 import { InvalidArgumentError, ProtocolError } from "../errors.ts";
 import { KeyCalls } from "../key-calls.ts";
@@ -71,7 +71,7 @@ export class PastCalls extends KeyCalls {
   async count(options: CountOptions = {}): Promise<number> {
     checkOptions("count", options);
     const { bucket, prefix, lower, upper } = wireScan(this.bucket, options);
-    const call = plainCall("read", { type: "countAt", bucket, at: this.#point(), prefix, lower, upper });
+    const call = bucketRead(this.caller, { type: "countAt", bucket, at: this.#point(), prefix, lower, upper });
     return Number((await this.caller.perform(call, options, ["integer"])).value);
   }
 }

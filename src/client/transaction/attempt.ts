@@ -3,25 +3,29 @@
  * sent one at a time, in the order of the calls; operations on one bucket that wait together share a request. The first
  * request that fails ends the attempt, even if the function catches the error.
  *
+ * An attempt begins before its function runs, or else with its first request, which then chooses the node.
+ *
  * A call that comes after the function has ended is refused. A late write shows a forgotten `await`, and the other
  * writes would commit without it, so it also prevents the commit. A late read does not, because it may be a prefetch or
  * the loser of a race.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { STEP_OPERATIONS_MAX } from "../../wire/binary-format.ts";
+import { STEP_OPERATIONS_MAX, TRANSACTION_MS_MAX } from "../../wire/binary-format.ts";
 import type { KeyOperation, OperationReply } from "../../wire/binary-messages.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { BinaryRequest, TransactionRequest } from "../../wire/binary-request-format.ts";
-import { expected, type ReplyOf } from "../transport/retrying-caller.ts";
-import type { Channel, ReplySink } from "../transport/channel.ts";
+import { expected, type ReplyOf, type RetryingCaller } from "../transport/retrying-caller.ts";
+import type { Channel } from "../transport/channel.ts";
 import { InvalidArgumentError, ProtocolError, UnavailableError } from "../errors.ts";
 import { bytesOf } from "../key-calls.ts";
-import type { OpenCalls } from "../transport/open-calls.ts";
+import type { CallDeadline } from "../transport/call-deadline.ts";
+import type { Routes } from "../transport/routes.ts";
 import { errorFrom, type Outcome } from "../transport/retry-policy.ts";
 
 /** Operations share a request up to this size, which every node accepts. */
 const STEP_BYTES_MAX = 64 * 1024;
 const RATE_PAUSE_MS = 50;
+const NOTHING_BEGUN: Outcome = { kind: "reply", reply: { type: "done", durability: "sync" } };
 /** Saved before a test framework replaces it. The frameworks mark their fakes, which may never call back. */
 const NEXT_TICK = Object.hasOwn(process.nextTick, "clock") ? null : process.nextTick;
 
@@ -34,7 +38,6 @@ interface OpenStep {
 }
 
 export class TransactionAttempt {
-  readonly channel: Channel;
   /** The fields that all its requests have. */
   readonly head: { readonly deadlineMs: 0; readonly transaction: number };
   failure: EnvelopeError | null = null;
@@ -43,19 +46,26 @@ export class TransactionAttempt {
   lateWrite: EnvelopeError | null = null;
   /** Each is called when the attempt has ended. An unknown outcome counts as no commit. */
   readonly onEnd: ((isCommitted: boolean) => void)[] = [];
-  readonly #traceparent: ReplySink["traceparent"];
-  readonly #openCalls: OpenCalls;
+  readonly #caller: RetryingCaller;
+  readonly #deadline: CallDeadline;
   #last: Promise<unknown> = Promise.resolve();
   #open: OpenStep | null = null;
+  #hasBegun = false;
+  /** It does not change once the attempt has begun. */
+  #channel: Channel;
   #isClosed = false;
   /** The writes of several steps that have not ended. These promises never reject. */
   readonly #openWrites = new Set<Promise<unknown>>();
 
-  constructor(channel: Channel, transaction: number, traceparent: ReplySink["traceparent"], openCalls: OpenCalls) {
-    this.#openCalls = openCalls;
-    this.#traceparent = traceparent;
-    this.channel = channel;
+  constructor(caller: RetryingCaller, channel: Channel, transaction: number, deadline: CallDeadline) {
+    this.#caller = caller;
+    this.#deadline = deadline;
+    this.#channel = channel;
     this.head = { deadlineMs: 0, transaction };
+  }
+
+  get channel(): Channel {
+    return this.#channel;
   }
 
   get hasWritten(): boolean {
@@ -108,8 +118,22 @@ export class TransactionAttempt {
     return this.inOrder(() => this.reply(request, type));
   }
 
+  /** Begins the attempt, unless one of its requests has done so. */
+  begin(): Promise<void> {
+    return this.inOrder(async () => {
+      if (!this.#hasBegun && this.failure === null) await this.reply(this.#beginning(), "done");
+    });
+  }
+
+  #beginning(): TransactionRequest {
+    this.#hasBegun = true;
+    return { type: "begin", ...this.head, timeoutMs: Math.min(this.#deadline.remainingMs, TRANSACTION_MS_MAX) };
+  }
+
   /** Refuses further calls, and waits for those that the function did not await, and for the code that follows them. */
   async close(): Promise<void> {
+    // A function without requests gets the errors of `begin` too, as `failure`.
+    if (!this.#hasBegun) void this.begin();
     this.#isClosed = true;
     this.#open = null;
     await this.#last;
@@ -124,20 +148,42 @@ export class TransactionAttempt {
   }
 
   /** Sends a request, and repeats it while the user is over the rate limit. */
-  async send(request: BinaryRequest): Promise<Outcome> {
-    for (;;) {
-      const outcome = await new Promise<Outcome>((resolve) => {
-        this.channel.send(request, {
-          traceparent: this.#traceparent,
-          replied: (reply) => resolve({ kind: "reply", reply }),
-          lost: (reason, wasSent) => resolve({ kind: "lost", reason, wasSent }),
-        });
-      });
+  send(request: BinaryRequest): Promise<Outcome> {
+    if (this.#hasBegun) return this.#withinRate(request, this.#sendOnce(request));
+    return request.type === "rollback" ? Promise.resolve(NOTHING_BEGUN) : this.#beginWith(request);
+  }
+
+  /** Both requests go out together. The node refuses the second one unless it has accepted `begin`. */
+  async #beginWith(first: BinaryRequest): Promise<Outcome> {
+    const { nodes, routes } = this.#caller;
+    const leader = leaderFor(routes, first);
+    if (leader !== null || !nodes.has(this.#channel)) this.#channel = nodes.channelTo(leader, null) ?? this.#channel;
+    const begin = this.#beginning();
+    const beginning = this.#sendOnce(begin);
+    const sent = this.#sendOnce(first);
+    const begun = await this.#withinRate(begin, beginning);
+    if (begun.kind === "lost" || begun.reply.type === "error") return begun;
+    const wasRepeated = begun !== (await beginning);
+    return this.#withinRate(first, wasRepeated ? this.#sendOnce(first) : sent);
+  }
+
+  async #withinRate(request: BinaryRequest, sent: Promise<Outcome>): Promise<Outcome> {
+    for (let outcome = await sent; ; outcome = await this.#sendOnce(request)) {
       if (outcome.kind === "lost" || outcome.reply.type !== "error" || outcome.reply.code !== "RATE_LIMITED")
         return outcome;
       await new Promise((resolve) => setTimeout(resolve, RATE_PAUSE_MS));
       if (this.failure !== null) return outcome;
     }
+  }
+
+  #sendOnce(request: BinaryRequest): Promise<Outcome> {
+    return new Promise<Outcome>((resolve) => {
+      this.#channel.send(request, {
+        traceparent: this.#deadline.traceparent,
+        replied: (reply) => resolve({ kind: "reply", reply }),
+        lost: (reason, wasSent) => resolve({ kind: "lost", reason, wasSent }),
+      });
+    });
   }
 
   /** Runs a step after the earlier ones. Its error ends the attempt. */
@@ -168,11 +214,18 @@ export class TransactionAttempt {
   /** Sends a request of the present step. */
   async reply<Type extends BinaryReply["type"]>(request: BinaryRequest, type: Type): Promise<ReplyOf<Type>> {
     if (this.failure !== null) throw this.failure;
-    const outcome = await this.#openCalls.requesting(this.send(request));
+    const outcome = await this.#caller.openCalls.requesting(this.send(request));
     if (outcome.kind === "lost") throw nodeLost(outcome.reason);
     if (outcome.reply.type === "error") throw errorFrom(outcome.reply);
     return expected(outcome.reply, [type]);
   }
+}
+
+/** The node that leads the first key of a request, or all keys of its bucket. */
+function leaderFor(routes: Routes, request: BinaryRequest): string | null {
+  if (!("bucket" in request)) return null;
+  const key = request.type === "step" ? request.operations[0]?.key : request.type === "lock" ? request.keys[0] : null;
+  return key == null ? routes.leaderOfAll(request.bucket) : routes.leaderOf(request.bucket, key);
 }
 
 let nextTick: Promise<void> | null = null;

@@ -35,8 +35,8 @@ export interface Channel {
 }
 
 export interface ChannelEvents {
-  /** This node has reported new leaders. */
-  learned(topology: Topology): void;
+  /** The node with this name has reported new leaders. */
+  learned(topology: Topology, node: string): void;
   /** Called exactly once after the channel was opened, after `lost` for all its requests. */
   closed(reason: string): void;
   /** The node has answered nothing for too long. The channel is closed right after this call. */

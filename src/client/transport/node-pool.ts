@@ -12,7 +12,9 @@ const BACKOFF_MS_MIN = 25;
 const BACKOFF_MS_MAX = 2_000;
 
 export interface PoolEvents {
-  learned(topology: Topology): void;
+  learned(topology: Topology, node: string): void;
+  /** A channel to this node has ended. */
+  left(node: string): void;
   opened(pool: NodePool, channel: Channel): void;
   failed(pool: NodePool): void;
   /** A channel of the pool has gone silent. */
@@ -113,7 +115,7 @@ export class NodePool {
     let hasEnded = false;
     try {
       opened = await this.#host.open(this.address, {
-        learned: (topology) => this.#host.events.learned(topology),
+        learned: (topology, node) => this.#host.events.learned(topology, node),
         silent: () => this.#host.events.silent(),
         closed: (reason) => {
           hasEnded = true;
@@ -150,6 +152,7 @@ export class NodePool {
     const place = channel === null ? -1 : this.#channels.indexOf(channel);
     if (place >= 0) this.#channels.splice(place, 1);
     this.#leaveAlone();
+    if (channel !== null) this.#host.events.left(channel.node);
     if (channel !== null && this.#probed.delete(channel)) this.#host.events.probed(null);
   }
 

@@ -5,6 +5,9 @@
  * A node counts once for all its addresses, because the client's setting may differ from the cluster's (localhost, a
  * gateway). The address that worked is kept.
  *
+ * The client keeps a channel to every node that it can reach, because only the others can report that a leader has
+ * failed.
+ *
  * If one channel goes silent, a firewall may have forgotten all of them. So the others are probed, and a call takes the
  * first one that answers or is opened anew.
  */
@@ -15,6 +18,7 @@ import type { Channel, OpenChannel } from "./channel.ts";
 import { type ShuttingDownError, UnavailableError } from "../errors.ts";
 import { NodePool, type PoolEvents } from "./node-pool.ts";
 import type { CallDeadline } from "./call-deadline.ts";
+import type { Routes } from "./routes.ts";
 import type { Settings } from "../settings.ts";
 
 /** After a refusal, a call waits this long for connections to other nodes that are being opened. */
@@ -44,13 +48,16 @@ export class Nodes {
   /** Set by `close`. Each call gets an error of its own. */
   #closedError: (() => ShuttingDownError) | null = null;
 
-  constructor(settings: Settings, open: OpenChannel, learned: (topology: Topology) => void) {
+  constructor(settings: Settings, open: OpenChannel, routes: Pick<Routes, "learn" | "forget">) {
     this.#settings = settings;
     this.#open = open;
     this.#events = {
-      learned: (topology) => {
+      learned: (topology, node) => {
         this.#learn(topology);
-        learned(topology);
+        routes.learn(topology, node);
+      },
+      left: (node) => {
+        if (!this.#pools.some((pool) => pool.name === node && pool.isOpen)) routes.forget(node);
       },
       opened: (pool, channel) => this.#opened(pool, channel),
       failed: () => this.#failed(),
@@ -80,6 +87,7 @@ export class Nodes {
   channelTo(name: string | null, avoided: Channel | null): Channel | null {
     const wanted = name === null ? undefined : this.#pools.find((pool) => pool.name === name);
     const channel = wanted?.pick() ?? null;
+    if (channel !== null) for (const pool of this.#pools) if (!pool.isOpen) pool.tryToOpen();
     if (channel !== null && channel !== avoided) return channel;
     const other = this.channelThat((open) => open !== avoided);
     if (other !== null || avoided === null) return other;

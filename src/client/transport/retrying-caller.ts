@@ -6,7 +6,7 @@
 import type { BucketPlace } from "../../core/token-table.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Once } from "../../wire/binary-messages.ts";
-import type { BinaryReply, Topology } from "../../wire/binary-reply-format.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { BinaryRequest } from "../../wire/binary-request-format.ts";
 import { CallLimiter } from "./call-limiter.ts";
 import type { Channel, OpenChannel, ReplySink } from "./channel.ts";
@@ -69,6 +69,11 @@ export function plainCall(kind: CallKind, request: PlainRequest, node: string | 
   return { kind, byteCount: 0, leader: () => node, request: (deadlineMs) => ({ ...request, deadlineMs }) };
 }
 
+/** A read of many keys of a bucket. If they lie in one shard, each attempt goes to its leader. */
+export function bucketRead({ routes }: RetryingCaller, request: PlainRequest & { readonly bucket: string }): Call {
+  return { ...plainCall("read", request), leader: () => routes.leaderOfAll(request.bucket) };
+}
+
 export type ReplyOf<Type extends BinaryReply["type"]> = Extract<BinaryReply, { type: Type }>;
 
 /** Called before a request that has failed on this channel is sent again. */
@@ -102,7 +107,7 @@ export class RetryingCaller {
     this.admission = new CallLimiter(settings);
     this.openCalls = new OpenCalls(settings.timeoutMs);
     this.routes = new Routes((bucket) => this.#askPlace(bucket));
-    this.nodes = new Nodes(settings, open, (topology: Topology) => this.routes.learn(topology));
+    this.nodes = new Nodes(settings, open, this.routes);
     this.sessions = new Sessions(
       { open: (onRetry) => this.#openSession(onRetry), close: (session) => this.#closeSession(session) },
       settings.sessionTtlMs,

@@ -20,6 +20,9 @@ interface KnownPlace {
 export class Routes {
   readonly #ask: (bucket: string) => Promise<BucketPlace | null>;
   readonly #places = new Map<string, KnownPlace>();
+  /** The leaders that each connected node has named last, by shard. The latest report is the last entry. */
+  readonly #reports = new Map<string, readonly (string | undefined)[]>();
+  #leaders: readonly (string | undefined)[] = [];
   #topology: Topology | null = null;
   #tokens: TokenTable | null = null;
   #ringEpoch = 0;
@@ -32,12 +35,16 @@ export class Routes {
     this.#ask = ask;
   }
 
-  learn(topology: Topology): void {
+  learn(topology: Topology, node: string): void {
     // The former places serve until the answers arrive.
     if (topology.moveCount !== this.#topology?.moveCount)
       for (const known of this.#places.values()) known.askedAt = Number.NEGATIVE_INFINITY;
     this.#topology = topology;
-    const { shardCount, pointsPerShard, ring } = topology;
+    const { shardCount, pointsPerShard, ring, members } = topology;
+    const leaders = topology.leaders.map((position) => members[position]?.name);
+    this.#reports.delete(node);
+    this.#reports.set(node, leaders);
+    this.#chooseLeaders();
     if (ring !== undefined && ring.epoch >= this.#ringEpoch) {
       this.#ringEpoch = ring.epoch;
       this.#quorumBuckets = new Set(ring.buckets);
@@ -48,6 +55,11 @@ export class Routes {
     const isDrawn = pointsPerShard >= 1 && shardCount * pointsPerShard <= POINTS_DRAWN_MAX;
     if (!isDrawn) this.#tokens = null;
     else if (this.#tokens?.pointsPerShard !== pointsPerShard) this.#tokens = new TokenTable(pointsPerShard);
+  }
+
+  /** The client has no channel to this node any more, so its report would grow stale. */
+  forget(node: string): void {
+    if (this.#reports.delete(node)) this.#chooseLeaders();
   }
 
   get shardCount(): number {
@@ -75,6 +87,14 @@ export class Routes {
     return shard === null ? null : this.leaderOfShard(shard);
   }
 
+  /** The node that leads the only shard of a bucket. Null if the bucket has several, or if that is unknown. */
+  leaderOfAll(bucket: string): string | null {
+    if (this.isQuorum(bucket)) return null;
+    if (this.shardCount === 1) return this.leaderOfShard(0);
+    const place = this.#placeOf(bucket);
+    return place === null || (place.shard === null && place.width > 1) ? null : this.leaderOfShard(place.shard ?? 0);
+  }
+
   shardOf(bucket: string, key: Uint8Array): number | null {
     if (this.#tokens === null) return null;
     if (this.shardCount === 1) return 0;
@@ -83,8 +103,18 @@ export class Routes {
   }
 
   leaderOfShard(shard: number): string | null {
-    const position = this.#topology?.leaders[shard] ?? -1;
-    return this.#topology?.members[position]?.name ?? null;
+    return this.#leaders[shard] ?? null;
+  }
+
+  /** A node that is cut off may report last. So the leader that most nodes name wins, and of equals the latest. */
+  #chooseLeaders(): void {
+    const reports = [...this.#reports.values()].reverse();
+    const shardCount = Math.max(0, ...reports.map(({ length }) => length));
+    this.#leaders = Array.from({ length: shardCount }, (_, shard) => {
+      const votes = new Map<string | undefined, number>();
+      for (const { [shard]: name } of reports) if (name !== undefined) votes.set(name, (votes.get(name) ?? 0) + 1);
+      return [...votes].sort(([, a], [, b]) => b - a)[0]?.[0];
+    });
   }
 
   #placeOf(bucket: string): BucketPlace | null {

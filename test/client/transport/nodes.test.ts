@@ -12,7 +12,7 @@ test("a node that announces another address is dialled there, unless the setting
       events.learned({ members: [own, other].map((clientAddress, at) => ({ name: `n${at + 1}`, clientAddress })) });
     return Promise.reject(new UnavailableError("closed"));
   };
-  const nodes = new Nodes({ nodes: ["seed:1"], connectionsPerNode: 1 }, open, () => undefined);
+  const nodes = new Nodes({ nodes: ["seed:1"], connectionsPerNode: 1 }, open, { learn() {}, forget() {} });
   nodes.channelThat(() => true);
   learn("seed:1", "inner:2");
   learn("outer:1", "outer:2");

@@ -20,7 +20,7 @@ async function afterSilence() {
     channels.push(channel);
     return channel;
   };
-  const nodes = new Nodes(settingsOf({ nodes: ["a:1", "b:1"] }), open, () => undefined);
+  const nodes = new Nodes(settingsOf({ nodes: ["a:1", "b:1"] }), open, { learn() {}, forget() {} });
   await until(() => ["a:1", "b:1"].every((name) => nodes.channelTo(name, null)?.node === name), 1);
   const [first, second] = channels;
   first.goSilent();
