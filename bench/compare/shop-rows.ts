@@ -2,6 +2,7 @@
 import { Database as Sqlite } from "bun:sqlite";
 import { join } from "node:path";
 import { connect, open } from "../../src/embedded.ts";
+import type { ClusterShape } from "../../test/process/test-cluster.ts";
 import { CLIENTS, LOAD_NAMES, type LoadName, ShopLoads } from "../shop/loads.ts";
 import { openPostgresShop, openSqliteShop } from "../shop/sql-shop.ts";
 import { openTypedShop } from "../shop/typed-shop.ts";
@@ -15,12 +16,12 @@ import type { Plan, Row, Suite } from "./row.ts";
 
 interface ShopRow extends Row {
   readonly load: LoadName;
-  readonly isEmbedded: boolean;
+  readonly start: (plan: Plan, started: AsyncDisposableStack) => Promise<Side[]>;
 }
 
 interface Side {
   readonly name: string;
-  readonly pid: number;
+  readonly pids: readonly number[];
   readonly loads: ShopLoads;
 }
 
@@ -34,9 +35,27 @@ const LOADS: Readonly<Record<LoadName, Pick<Row, "work" | "goal">>> = {
   page: { work: "20 orders by an index", goal: 1 },
 };
 
+/** On these layouts the buckets are created without options, as in the guide. */
+const LAYOUTS: readonly (readonly [name: string, work: string, shape: Partial<ClusterShape>])[] = [
+  ["cores", "a default node with `--cores 8`", { shards: 4, choosesShards: true, flags: ["--cores", "8"] }],
+  ["cluster", "three nodes", { nodes: 3 }],
+];
+
 export const SHOP: Suite<ShopRow> = {
   rows: [
-    ...LOAD_NAMES.map((load): ShopRow => ({ name: load, ...LOADS[load], unit: "/s", load, isEmbedded: false })),
+    ...LOAD_NAMES.map((load): ShopRow => ({ name: load, ...LOADS[load], unit: "/s", load, start: startServers })),
+    ...LAYOUTS.flatMap(([layout, work, shape]) =>
+      (["order", "page"] as const).map(
+        (load): ShopRow => ({
+          name: `${load}-${layout}`,
+          work: `\`${load}\`, ${work}`,
+          unit: "/s",
+          goal: LOADS[load].goal,
+          load,
+          start: (plan, started) => startServers(plan, started, shape),
+        }),
+      ),
+    ),
     ...LOAD_NAMES.map(
       (load): ShopRow => ({
         name: `${load}-embedded`,
@@ -44,14 +63,14 @@ export const SHOP: Suite<ShopRow> = {
         unit: "/s",
         goal: 1,
         load,
-        isEmbedded: true,
+        start: openEmbedded,
       }),
     ),
   ],
   async *run(selected, plan) {
     for (const row of selected) {
       await using started = new AsyncDisposableStack();
-      const sides = await (row.isEmbedded ? openEmbedded : startServers)(plan, started);
+      const sides = await row.start(plan, started);
       const result = await measureRates(row, sides, plan, (side) => takeTurn(side, row.load, plan));
       for (const { name, loads } of sides)
         await loads.check().catch((cause: Error) => {
@@ -62,29 +81,31 @@ export const SHOP: Suite<ShopRow> = {
   },
 };
 
-async function startServers(plan: Plan, started: AsyncDisposableStack): Promise<Side[]> {
-  const nodes = started.use(await startNodes({ flags: plan.nodeFlags }));
-  const db = started.use(await connect({ nodes: [`127.0.0.1:${nodes.ports[0]}`], timeoutMs: TIMEOUT_MS }));
-  const own = { name: nodes.name, pid: nodes.pids[0]!, loads: new ShopLoads(await openTypedShop(db)) };
+/** PostgreSQL gets as many servers as the cluster has nodes. */
+async function startServers(plan: Plan, started: AsyncDisposableStack, shape?: Partial<ClusterShape>): Promise<Side[]> {
+  const nodes = started.use(await startNodes({ ...shape, flags: [...(shape?.flags ?? []), ...plan.nodeFlags] }));
+  const addresses = nodes.ports.map((port) => `127.0.0.1:${port}`);
+  const db = started.use(await connect({ nodes: addresses, timeoutMs: TIMEOUT_MS }));
+  const own = { name: nodes.name, pids: nodes.pids, loads: new ShopLoads(await openTypedShop(db, shape && {})) };
   if (!plan.peers.has("postgres")) return [own];
-  const { name, pid, sql } = started.use(await startPostgres(CLIENTS));
-  return [own, { name, pid, loads: new ShopLoads(await openPostgresShop(sql)) }];
+  const { name, pids, sql } = started.use(await startPostgres(CLIENTS, addresses.length - 1));
+  return [own, { name, pids, loads: new ShopLoads(await openPostgresShop(sql)) }];
 }
 
 async function openEmbedded(plan: Plan, started: AsyncDisposableStack): Promise<Side[]> {
   const { path } = started.use(scratchDirectory());
-  const { pid } = process;
+  const pids = [process.pid];
   const db = started.use(await open({ path: join(path, "envelopedb"), timeoutMs: TIMEOUT_MS }));
-  const own = { name: "EnvelopeDB", pid, loads: new ShopLoads(await openTypedShop(db)) };
+  const own = { name: "EnvelopeDB", pids, loads: new ShopLoads(await openTypedShop(db)) };
   if (!plan.peers.has("sqlite")) return [own];
   const sqlite = started.use(new Sqlite(join(path, "sqlite")));
-  return [own, { name: "sqlite", pid, loads: new ShopLoads(await openSqliteShop(sqlite)) }];
+  return [own, { name: "sqlite", pids, loads: new ShopLoads(await openSqliteShop(sqlite)) }];
 }
 
 /** The turn ends after the background work of its load, which would otherwise slow down the other side. */
-async function takeTurn({ pid, loads }: Side, load: LoadName, plan: Plan): Promise<Turn> {
-  const microsBefore = processorMicros([pid]);
+async function takeTurn({ pids, loads }: Side, load: LoadName, plan: Plan): Promise<Turn> {
+  const microsBefore = processorMicros(pids);
   const { count, rate } = await loads.run(load, forSeconds(plan.seconds));
-  await untilIdle([pid]);
-  return { rate, micros: (processorMicros([pid]) - microsBefore) / count };
+  await untilIdle(pids);
+  return { rate, micros: (processorMicros(pids) - microsBefore) / count };
 }

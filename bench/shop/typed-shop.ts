@@ -19,9 +19,14 @@ interface Product {
   readonly price: number;
 }
 
+/** The settings of the shop's buckets. */
+export type Placement = { readonly placement?: "single" };
+
+const SINGLE: Placement = { placement: "single" };
+
 /** Creates and fills the shop's buckets. */
-export async function openTypedShop(db: Database): Promise<Shop> {
-  await fill(db);
+export async function openTypedShop(db: Database, placement: Placement = SINGLE): Promise<Shop> {
+  await fill(db, placement);
   const mail = db.queue<{ at: number }>("mail");
   const orders = db.bucket<Order>("orders");
   return {
@@ -66,8 +71,8 @@ export async function openTypedShop(db: Database): Promise<Shop> {
   };
 }
 
-export async function createOrders(db: Database): Promise<void> {
-  await db.buckets.create("orders", { placement: "single" });
+export async function createOrders(db: Database, placement: Placement = SINGLE): Promise<void> {
+  await db.buckets.create("orders", placement);
   await db.bucket("orders").indexes.create("byCustomer", { fields: { customer: "number", at: "number" } });
 }
 
@@ -76,11 +81,10 @@ export async function pageOf(orders: Pick<Bucket<Order>, "find">, customer: numb
   return found.entries.map(({ value }) => value);
 }
 
-async function fill(db: Database): Promise<void> {
-  for (const name of ["accounts", "branches", "journal", "products", "users"])
-    await db.buckets.create(name, { placement: "single" });
+async function fill(db: Database, placement: Placement): Promise<void> {
+  for (const name of ["accounts", "branches", "journal", "products", "users"]) await db.buckets.create(name, placement);
   await db.bucket("users").indexes.create("byEmail", { fields: { email: "string" }, unique: true });
-  await createOrders(db);
+  await createOrders(db, placement);
   const putAll = (name: string, values: readonly unknown[]): Promise<unknown> =>
     db.bucket(name).putMany(values.map((value, id) => [`${id}`, value]));
   await putAll("accounts", numbersBelow(ACCOUNTS).fill(FIRST_BALANCE));

@@ -1,5 +1,5 @@
 /** Starts PostgreSQL for a benchmark, with its default settings: on a free port of 127.0.0.1, in a temporary directory. */
-import { existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { freePorts } from "../../test/process/free-ports.ts";
 import { cleanedUp, outputOf, scratchDirectory } from "./processes.ts";
@@ -22,6 +22,8 @@ export interface Postgres extends AsyncDisposable {
   /** With the version. */
   readonly name: string;
   readonly pid: number;
+  /** Those of the primary and its standbys. */
+  readonly pids: readonly number[];
   readonly sql: Bun.SQL;
   /** For further clients. It contains the password. */
   readonly url: string;
@@ -36,10 +38,8 @@ export function postgresFolder(): string | null {
   return folders.find((folder) => existsSync(join(folder, "initdb"))) ?? null;
 }
 
-export async function startPostgres(connectionCount: number): Promise<Postgres> {
-  const folder = postgresFolder();
-  if (folder === null) throw new Error("PostgreSQL is not installed");
-  const program = (name: string): string[] => [...(process.getuid?.() === 0 ? AS_NOBODY : []), join(folder, name)];
+/** With standbys, a commit waits until the primary and one of them have synced it, as in a cluster of three. */
+export async function startPostgres(connectionCount: number, standbyCount = 0): Promise<Postgres> {
   const name = `PostgreSQL ${/\d+\.\d+/.exec(await outputOf([...program("postgres"), "--version"]))?.[0]}`;
   await using starting = new AsyncDisposableStack();
   const { path } = starting.use(scratchDirectory());
@@ -47,25 +47,54 @@ export async function startPostgres(connectionCount: number): Promise<Postgres> 
   // A superuser can run programs, so other users of the machine must not be able to log in.
   const password = crypto.randomUUID();
   writeFileSync(join(path, "password"), password);
+  writeFileSync(join(path, "passfile"), `*:*:*:*:${password}`, { mode: 0o600 });
   const login = ["--username", USER, "--auth", "scram-sha-256", "--pwfile", join(path, "password")];
   // The locale C compares text by its bytes, as the other contestants do.
   await outputOf([...program("initdb"), ...login, "--locale", "C", "--encoding", "UTF8", data]);
-  const port = (await freePorts(1))[0]!;
-  const log = join(path, "errors.log");
-  const command = [...program("postgres"), "-D", data, "-h", HOST, "-p", String(port), "-k", ""];
-  const child = Bun.spawn(command, { cwd: path, stdout: "ignore", stderr: Bun.file(log) });
-  starting.defer(async () => void (await child.exited));
-  // After SIGKILL, the server's shared memory would stay allocated.
-  starting.use(cleanedUp(() => child.kill("SIGQUIT")));
-  const deadline = performance.now() + READY_MS_MAX;
-  while (!readFileSync(log, "utf8").includes("ready to accept connections")) {
-    if (child.exitCode !== null || performance.now() > deadline)
-      throw new Error(`${name} did not start: ${readFileSync(log, "utf8")}`);
-    await Bun.sleep(20);
+  if (standbyCount > 0) appendFileSync(join(data, "postgresql.conf"), "synchronous_standby_names = 'ANY 1 (*)'\n");
+  const { pid, port } = await startServer(data, starting);
+  const pids = [pid];
+  for (let i = 0; i < standbyCount; i++) {
+    const primary = `host=${HOST} port=${port} user=${USER} sslmode=disable passfile='${join(path, "passfile")}'`;
+    const copy = `${data}-${i}`;
+    await outputOf([...program("pg_basebackup"), "-d", primary, "-D", copy, "-R", "--checkpoint", "fast"]);
+    pids.push((await startServer(copy, starting)).pid);
   }
   const url = `postgres://${USER}:${password}@${HOST}:${port}/postgres?sslmode=disable`;
   const sql = new Bun.SQL(url, { max: connectionCount });
   starting.defer(() => sql.close());
+  const synchronous = "select from pg_stat_replication where sync_state = 'quorum'";
+  await untilReady(
+    async () => (await sql.unsafe(synchronous)).length === standbyCount,
+    () => `${name} has not got its standbys`,
+  );
   const started = starting.move();
-  return { name, pid: child.pid, sql, url, [Symbol.asyncDispose]: () => started.disposeAsync() };
+  return { name, pid, pids, sql, url, [Symbol.asyncDispose]: () => started.disposeAsync() };
+}
+
+function program(name: string): string[] {
+  const folder = postgresFolder();
+  if (folder === null) throw new Error("PostgreSQL is not installed");
+  return [...(process.getuid?.() === 0 ? AS_NOBODY : []), join(folder, name)];
+}
+
+async function startServer(data: string, starting: AsyncDisposableStack): Promise<{ pid: number; port: number }> {
+  const port = (await freePorts(1))[0]!;
+  const log = `${data}.log`;
+  const command = [...program("postgres"), "-D", data, "-h", HOST, "-p", String(port), "-k", ""];
+  const child = Bun.spawn(command, { cwd: dirname(data), stdout: "ignore", stderr: Bun.file(log) });
+  starting.defer(async () => void (await child.exited));
+  // After SIGKILL, the server's shared memory would stay allocated.
+  starting.use(cleanedUp(() => child.kill("SIGQUIT")));
+  const failure = (): string => `PostgreSQL did not start: ${readFileSync(log, "utf8")}`;
+  await untilReady(() => {
+    if (child.exitCode !== null) throw new Error(failure());
+    return /ready to accept (read.only )?connections/.test(readFileSync(log, "utf8"));
+  }, failure);
+  return { pid: child.pid, port };
+}
+
+async function untilReady(isReady: () => boolean | Promise<boolean>, failure: () => string): Promise<void> {
+  for (const deadline = performance.now() + READY_MS_MAX; !(await isReady()); await Bun.sleep(20))
+    if (performance.now() > deadline) throw new Error(failure());
 }

@@ -185,7 +185,7 @@ describe("the commands", () => {
   }
 
   test.skipIf(postgresFolder() === null)("compare runs the shop on a server, beside PostgreSQL", () =>
-    expectShopRows(["order", "bank", "page"], "postgres", "PostgreSQL"),
+    expectShopRows(["order", "bank", "page", "page-cores", "order-cluster"], "postgres", "PostgreSQL"),
   );
 
   test("compare runs the shop embedded, beside SQLite", () =>
