@@ -7,7 +7,17 @@
 type Copies = Map<object, unknown>;
 
 /** A proxy may have these options without listing them. */
-const NARROWING_OPTIONS = ["where", "prefix", "start", "end", "after", "ifAbsent", "ifPresent", "ifVersion", "ifValue"];
+export const NARROWING_OPTIONS = [
+  "where",
+  "prefix",
+  "start",
+  "end",
+  "after",
+  "ifAbsent",
+  "ifPresent",
+  "ifVersion",
+  "ifValue",
+];
 
 /** Returns a deep copy. If reading the argument throws, it is returned unchanged, and the call reports that later. */
 export function captured<Value>(value: Value): Value {

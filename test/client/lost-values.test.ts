@@ -1,6 +1,7 @@
 /** No codec stores a value empty without an error or a warning, and correct programs get neither. */
 import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { EventEmitter } from "node:events";
+import { readdirSync, statfsSync, statSync } from "node:fs";
 import { runInNewContext } from "node:vm";
 import { z } from "zod";
 import { strippedField } from "../../src/client/lost-values.ts";
@@ -70,6 +71,12 @@ test.each(Object.entries(LOST_BY_STRUCTURED))("only structured refuses a whole %
   expect(() => CODECS.structured.encode(value)).toThrow(InvalidArgumentError);
   expect(back(CODECS.json, value)).toEqual(JSON.parse(JSON.stringify(value)));
   expect(warnings()).toEqual([]);
+});
+
+test("a query that was not awaited is refused like a promise", async () => {
+  await using db = await inMemory();
+  for (const codec of Object.values(CODECS))
+    expect(() => codec.encode(db.bucket("0").find({}))).toThrow("await it first");
 });
 
 test("the refusal of a promise names await", () => {
@@ -144,6 +151,13 @@ describe.each(Object.entries(CODECS))("%s", (_, codec) => {
       expect(back(codec, [value])[0].message).toBe("kept");
     }
     back(codec, [new Date(), new (subclassOf(Date))(), subclassOf(Array).of(1), runInNewContext("[1]")]);
+    expect(warnings()).toEqual([]);
+  });
+
+  test("the results of node:fs are stored as their fields, without a warning", () => {
+    const [entry] = readdirSync(import.meta.dir, { withFileTypes: true });
+    for (const value of [statSync(import.meta.dir), statfsSync(import.meta.dir), entry])
+      expect([back(codec, value), back(codec, [value])]).toEqual([{ ...value }, [{ ...value }]]);
     expect(warnings()).toEqual([]);
   });
 

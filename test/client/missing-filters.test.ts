@@ -1,5 +1,6 @@
 /** A missing variable or a forgotten `await` does not widen a deletion, and an option is obeyed or named in a warning. */
 import { afterAll, describe, expect, spyOn, test } from "bun:test";
+import { runInNewContext } from "node:vm";
 import { connect } from "../../src/client.ts";
 import { serve } from "../cli/import/served-database.ts";
 
@@ -31,6 +32,13 @@ const UNDEFINED = [
   Object.create({ where: undefined }),
   Object.defineProperty({}, "prefix", { value: undefined }),
 ];
+class OnlyGetters {
+  get n() {
+    return 1;
+  }
+}
+/** None has an enumerable field of its own, so each would be sent as `{}`. */
+const HIDDEN = [new OnlyGetters(), Object.create({ n: 1 }), { [Symbol("or")]: [{ n: 1 }] }, UNREADABLE.at(-1)];
 let bucketCount = 0;
 
 describe.each([
@@ -55,6 +63,25 @@ describe.each([
       for (const options of UNREADABLE)
         await expect(within(plain, (bucket) => bucket.clear(options))).rejects.toMatchObject(REFUSED);
       expect(await plain.count()).toBe(2);
+    });
+
+    test("a deletion refuses a filter whose conditions it cannot see", async () => {
+      const plain = await newBucket();
+      const wheres = HIDDEN.flatMap((one) => [one, { $and: [one] }, { $or: [{ n: 1 }, { $not: { $not: one } }] }]);
+      for (const options of [...wheres.map((where) => ({ where, scan: true })), new OnlyGetters()])
+        await expect(within(plain, (bucket) => bucket.find(options).delete())).rejects.toMatchObject(REFUSED);
+      await expect(within(plain, (bucket) => bucket.clear(new OnlyGetters()))).rejects.toMatchObject(REFUSED);
+      await expect(plain.migrate(() => 0, { where: new OnlyGetters() })).rejects.toMatchObject(REFUSED);
+      expect(await plain.count()).toBe(2);
+    });
+
+    test("a deletion takes an empty filter of any realm, and an instance with fields", async () => {
+      const empty = [Object.freeze({}), Object.create(null), runInNewContext("({})"), { $and: [] }];
+      const instance = Object.defineProperty(new OnlyGetters(), "n", { value: 1, enumerable: true });
+      for (const where of [...empty, instance]) {
+        const count = await within(await newBucket(), (bucket) => bucket.find({ where, scan: true }).delete());
+        expect(count).toBe(where === instance ? 1 : 2);
+      }
     });
 
     test("a deletion refuses a filter as its own argument", async () => {

@@ -1,6 +1,9 @@
 /** A forgotten `await` and a write through `db` in a transaction's function are loud, and correct programs are spared. */
 import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import { connect } from "../../src/client.ts";
+import { READING_COMMANDS } from "../../src/client/reading-commands.ts";
+import { isReadRow, NAMED_ROWS } from "../../src/keys/command-table.ts";
+import { COLLECTION_CALLS } from "../../src/server/binary/collection-calls.ts";
 import { serve } from "../cli/import/served-database.ts";
 
 const server = await serve({ logLevel: "silent" });
@@ -46,6 +49,19 @@ const WRITES = {
   "a job with an asynchronous schema": ({ name }, of) => of.queue(name, { schema: SLOW_SCHEMA }).add(1),
 };
 let bucketCount = 0;
+
+test("the client knows which commands of `call` only read", () => {
+  const rows = [...NAMED_ROWS, ...Array.from(COLLECTION_CALLS, ([name, { named }]) => [name, named])];
+  expect(READING_COMMANDS).toEqual(new Set(rows.filter(([, row]) => isReadRow(row)).map(([name]) => name)));
+});
+
+test("transactions load in a runtime without the global `process`", async () => {
+  const path = JSON.stringify(`${import.meta.dir}/../../src/client/transaction/attempt.ts`);
+  // Bun's own modules need the global while they load, so only the second copy of the module goes without it.
+  const source = `await import(${path}); delete globalThis.process; await import(${path} + "?again")`;
+  const child = Bun.spawn([process.execPath, "--eval", source], { stderr: "pipe" });
+  expect([await child.stderr.text(), await child.exited]).toEqual(["", 0]);
+});
 
 describe.each([
   ["connect", client],
@@ -116,6 +132,16 @@ describe.each([
       expect(await keysOf(plain)).toEqual(["old"]);
     });
 
+    test("does not make the function's error wait for a write that stalls", async () => {
+      const plain = await newBucket();
+      const own = new RangeError("too slow");
+      const schema = { "~standard": { version: 1, vendor: "test", validate: () => new Promise(() => undefined) } };
+      const ended = db.transaction((tx) =>
+        Promise.race([tx.bucket(plain.name, { schema }).put("a", 1), Promise.reject(own)]),
+      );
+      expect(await ended.catch((cause) => cause)).toBe(own);
+    });
+
     test("still commits single writes, and only refuses late reads", async () => {
       const plain = await newBucket();
       let late: Promise<string[]>;
@@ -128,6 +154,7 @@ describe.each([
           () => bucket.count(),
           () => bucket.find({ scan: true }).then(),
           () => bucket.asHash("hash").get("a"),
+          () => bucket.call("HGET", "hash", ["a"]),
         ];
         late = bucket.has("old").then(() => Promise.all(reads.map((read) => outcomeOf(read()))));
         void bucket.put("a", 1);
@@ -136,7 +163,7 @@ describe.each([
         void bucket.asList("d").push(1);
         void tx.queue(plain.name).add(1);
       });
-      expect(await late).toEqual(Array(5).fill(expect.stringMatching(NAMES_AWAIT)));
+      expect(await late).toEqual(Array(6).fill(expect.stringMatching(NAMES_AWAIT)));
       expect(await keysOf(plain)).toEqual(["a", "b", "c", "d", "old"]);
       expect((await db.queue(plain.name).counts()).waiting).toBe(1);
     });
@@ -197,7 +224,8 @@ describe.each([
       const ended = db.transaction(async (tx) => {
         await tx.bucket(plain).put("order", await sequences.increment("orders"));
         await Promise.all([plain.get("old"), plain.getMany(["old", "other"]), plain.asHash("hash").get("a")]);
-        await db.transaction((inner) => inner.bucket(plain).get("old"));
+        await plain.call("hget", "hash", ["a"]);
+        await db.transaction((inner) => inner.bucket(plain).call("strlen", "old"));
         afterwards = written.promise.then(() => ended).then(() => plain.put("later", 1));
         begun.resolve();
         await written.promise;

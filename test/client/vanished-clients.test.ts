@@ -1,5 +1,5 @@
 /** Clients that end without `close` leave their sessions open. The real client meets them on a simulated cluster. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { Feature } from "../../src/cluster/api/features.ts";
 import { SESSION_BUCKET } from "../../src/core/ids.ts";
 import { CommandType, rangeOf } from "../../src/record/command-format.ts";
@@ -83,25 +83,28 @@ const put = (db) => db.bucket("0").increment("count");
 const inTransaction = (db) => db.transaction((tx) => tx.bucket("0").put("key", 1));
 const REFUSED = { code: "DEADLINE_EXCEEDED", retry: "safe", message: expect.stringContaining(CAUSE) };
 
-test("until all members have the feature the limit is 4,096, and the errors and the log name it as the cause", async () => {
-  using scene = new Scene();
-  {
-    using _ = withoutFeature(Feature.manySessions);
-    expect(scene.vanish(4096 + 10, 60_000)).toBe(10);
-    expect(await scene.client(put)).toMatchObject(REFUSED);
-    expect(await scene.client(inTransaction)).toMatchObject(REFUSED);
-    // The second write times out just after the first opening has ended, and before another has been refused.
-    const second = (db) => Promise.allSettled([put(db), sleep(1).then(() => put(db))]).then((all) => all[1].reason);
-    expect(await scene.client(second)).toMatchObject(REFUSED);
-    // Each node logs it once.
-    const warnings = scene.lines.filter((line) => line.includes("too many sessions are open"));
-    expect(warnings.length).toBeWithin(1, 4);
-    expect(warnings[0]).toContain("clients that end without closing");
-  }
-  expect(await scene.client(put)).toBe(1);
-});
+longTest(
+  "until all members have the feature the limit is 4,096, and the errors and the log name it as the cause",
+  async () => {
+    using scene = new Scene();
+    {
+      using _ = withoutFeature(Feature.manySessions);
+      expect(scene.vanish(4096 + 10, 60_000)).toBe(10);
+      expect(await scene.client(put)).toMatchObject(REFUSED);
+      expect(await scene.client(inTransaction)).toMatchObject(REFUSED);
+      // The second write times out just after the first opening has ended, and before another has been refused.
+      const second = (db) => Promise.allSettled([put(db), sleep(1).then(() => put(db))]).then((all) => all[1].reason);
+      expect(await scene.client(second)).toMatchObject(REFUSED);
+      // Each node logs it once.
+      const warnings = scene.lines.filter((line) => line.includes("too many sessions are open"));
+      expect(warnings.length).toBeWithin(1, 4);
+      expect(warnings[0]).toContain("clients that end without closing");
+    }
+    expect(await scene.client(put)).toBe(1);
+  },
+);
 
-test("a refused opening leaves no session in the shards that have room", () => {
+longTest("a refused opening leaves no session in the shards that have room", () => {
   using scene = new Scene();
   using _ = withoutFeature(Feature.manySessions);
   expect([scene.vanishIn(0, 4096, 2_000), scene.vanishIn(1, 4096 - 10, 60_000)]).toEqual([0, 0]);

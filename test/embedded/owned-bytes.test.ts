@@ -279,3 +279,12 @@ test("the codecs copy what they decode from a Buffer", () => {
     expect([...decoded]).toEqual([...value]);
   }
 });
+
+test("each byte array of a structured value has its own buffer", () => {
+  const codec = structured();
+  const two = () => [bytesOf(1), bytesOf(2)];
+  const value = [two(), new Map(two().entries()), "x".repeat(1000)];
+  const decoded = codec.decode(codec.encode(value));
+  expect(decoded).toStrictEqual(value);
+  ruin(decoded);
+});

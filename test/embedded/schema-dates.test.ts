@@ -79,6 +79,13 @@ test.each([
   expect(await get()).toEqual({ at: AT });
 });
 
+test("getSync does not claim that a schema is asynchronous if it may have thrown instead", async () => {
+  const name = z.preprocess((text) => text.trim(), z.string().max(3));
+  const { get, getSync } = await stored(z.object({ name }), { name: AT });
+  expect(getSync).toThrow("or it has thrown");
+  await expect(get()).rejects.toThrow(SchemaError);
+});
+
 /** 64 combinations, and the other experiments of a read. */
 const RUNS_MAX = 100;
 const withId = (count) => z.object({ id: z.number(), ...each(count, () => z.date()) });

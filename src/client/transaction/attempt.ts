@@ -27,7 +27,7 @@ const STEP_BYTES_MAX = 64 * 1024;
 const RATE_PAUSE_MS = 50;
 const NOTHING_BEGUN: Outcome = { kind: "reply", reply: { type: "done", durability: "sync" } };
 /** Saved before a test framework replaces it. The frameworks mark their fakes, which may never call back. */
-const NEXT_TICK = Object.hasOwn(process.nextTick, "clock") ? null : process.nextTick;
+const NEXT_TICK = Object.hasOwn(globalThis.process?.nextTick ?? {}, "clock") ? undefined : globalThis.process?.nextTick;
 
 /** Operations that have not been sent, and the promise of their replies. */
 interface OpenStep {
@@ -130,13 +130,17 @@ export class TransactionAttempt {
     return { type: "begin", ...this.head, timeoutMs: Math.min(this.#deadline.remainingMs, TRANSACTION_MS_MAX) };
   }
 
-  /** Refuses further calls, and waits for those that the function did not await, and for the code that follows them. */
-  async close(): Promise<void> {
+  /**
+   * Refuses further calls, and waits for those that the function did not await. If it has returned, this also waits for
+   * the code that follows them, which may write. Its error must not wait for that code.
+   */
+  async close(hasReturned: boolean): Promise<void> {
     // A function without requests gets the errors of `begin` too, as `failure`.
     if (!this.#hasBegun) void this.begin();
     this.#isClosed = true;
     this.#open = null;
     await this.#last;
+    if (!hasReturned) return;
     if (this.#openWrites.size > 0) await Promise.all(this.#openWrites);
     await microtasksEnded();
   }
@@ -235,7 +239,7 @@ let nextTick: Promise<void> | null = null;
  * share one tick, so that their commits still share one write to the socket.
  */
 function microtasksEnded(): Promise<void> | null {
-  if (NEXT_TICK === null) return null;
+  if (NEXT_TICK === undefined) return null;
   nextTick ??= new Promise((resolve) => {
     NEXT_TICK(() => {
       nextTick = null;
