@@ -83,7 +83,8 @@ func (b Bucket[K, V]) GetMany(ctx context.Context, keys ...K) ([]*V, error) {
 	ctx, end := b.db.calls.whole(ctx)
 	defer end()
 	replies, errs := make([]*wire.Reply, len(ops)), make([]*Error, len(ops))
-	inParallel(grouped(ops, keysOfRequestMax, func(key []byte) string { return b.db.nodeFor(b.name, key) }), func(group []int) {
+	nodeOf := func(key []byte) string { return b.db.nodeFor(&request{bucket: b.name, key: key}) }
+	inParallel(grouped(ops, keysOfRequestMax, nodeOf), func(group []int) {
 		errs[group[0]] = b.readGroup(ctx, ops, group, replies)
 	})
 	if err := cmp.Or(errs...); err != nil {

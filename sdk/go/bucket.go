@@ -136,7 +136,9 @@ func (t target) modeOf(r *request) ReadMode {
 	if r.effect != reads || t.mode.code == 0 {
 		return ReadMode{code: 1}
 	}
-	r.isAnywhere = t.mode != Lease()
+	if t.mode != Lease() {
+		r.scope = anyReplica
+	}
 	return t.mode
 }
 

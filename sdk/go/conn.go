@@ -275,10 +275,10 @@ func (c *conn) start(ctx context.Context, r *request) (*call, *Error) {
 		return nil, ended(ctx, RetrySafe)
 	}
 	call := &call{conn: c, replies: make(chan *wire.Reply, r.credits+1), slots: c.requestSlots}
-	switch r.kind {
-	case wire.Scan, wire.Count:
+	switch {
+	case r.isScan():
 		call.slots = c.scanSlots
-	case wire.Watch:
+	case r.kind == wire.Watch:
 		call.slots = make(chan struct{}, 1) // The node's limits do not count a watch.
 	}
 	select {

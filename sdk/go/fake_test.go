@@ -3,6 +3,7 @@
 package envelopedb
 
 import (
+	"context"
 	"io"
 	"net"
 	"runtime"
@@ -45,8 +46,7 @@ func (f *fakeNode) all(kind wire.Type) []exchange {
 // A script answers the requests of some types. It gets the number of the request among those of its type, from 1.
 type script map[wire.Type]func(e exchange, count int)
 
-// connectFake also checks that no goroutine of the driver outlives Close.
-func connectFake(t *testing.T, config Config, answers script) (*DB, *fakeNode) {
+func startFake(t *testing.T, answers script) (*fakeNode, net.Listener) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -57,20 +57,30 @@ func connectFake(t *testing.T, config Config, answers script) (*DB, *fakeNode) {
 			go f.serve(socket, answers)
 		}
 	}()
+	context.AfterFunc(t.Context(), func() { listener.Close() })
+	return f, listener
+}
+
+func connectFake(t *testing.T, config Config, answers script) (*DB, *fakeNode) {
+	f, listener := startFake(t, answers)
 	config.Nodes = []string{listener.Addr().String()}
+	return connectChecked(t, config), f
+}
+
+// connectChecked also checks that no goroutine of the driver outlives Close.
+func connectChecked(t *testing.T, config Config) *DB {
 	db, err := Connect(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		db.Close()
-		listener.Close()
 		stacks := make([]byte, 1<<20)
 		eventually(t, "all goroutines end", func() bool {
 			return strings.Count(string(stacks[:runtime.Stack(stacks, true)]), "created by envelopedb.") == 0
 		})
 	})
-	return db, f
+	return db
 }
 
 func eventually(t *testing.T, what string, holds func() bool) {

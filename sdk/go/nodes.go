@@ -121,13 +121,14 @@ func (p *nodes) connect(n *node) {
 		return
 	}
 	n.name, n.failures = c.Node, 0
-	p.learn(topology)
+	p.learn(c.Node, topology)
 	p.spawn(func() {
 		c.close(c.readLoop(func(topology *wire.Topology) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			p.learn(topology)
+			p.learn(c.Node, topology)
 		}))
+		p.forget(c.Node)
 	})
 	p.spawn(func() { c.close(c.writeLoop()) })
 	p.spawn(func() {
@@ -157,9 +158,18 @@ func (p *nodes) probe() {
 	}
 }
 
+// forget follows the end of a connection. The node may still be connected under another address.
+func (p *nodes) forget(name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !slices.ContainsFunc(p.all, func(n *node) bool { return n.name == name && n.isOpen() }) {
+		p.routes.forget(name)
+	}
+}
+
 // learn needs the lock. A connected node keeps the address that worked, which may differ from the one it announces.
-func (p *nodes) learn(topology *wire.Topology) {
-	p.routes.learn(topology)
+func (p *nodes) learn(reporter string, topology *wire.Topology) {
+	p.routes.learn(reporter, topology)
 	members := topology.Members[:min(len(topology.Members), membersMax)]
 	p.all = slices.DeleteFunc(p.all, func(n *node) bool {
 		isMember := slices.ContainsFunc(members, func(m wire.Member) bool { return m.Address == n.address })
@@ -181,12 +191,14 @@ func (p *nodes) learn(topology *wire.Topology) {
 // choose returns an open connection, or nil. It prefers the wanted node, and takes an avoided one last.
 // It needs the lock.
 func (p *nodes) choose(wanted string, avoided []string) (chosen *conn) {
-	if wanted != "" && !slices.Contains(avoided, wanted) {
-		for _, n := range p.all {
-			if n.name == wanted && p.connTo(n) != nil {
-				return n.conn
-			}
+	// This connects to all nodes, because their reports decide who leads, and a retry needs another node at once.
+	for _, n := range p.all {
+		if c := p.connTo(n); c != nil && c.Node == wanted {
+			chosen = c
 		}
+	}
+	if chosen != nil && !slices.Contains(avoided, wanted) {
+		return chosen
 	}
 	p.turn = (p.turn + 1) % len(p.all)
 	for i := range p.all {
@@ -256,6 +268,18 @@ func (p *nodes) hasOther(ctx context.Context, refusers []string) bool {
 			return false
 		}
 	}
+}
+
+// fullOfScans returns the nodes whose connections have no room for another scan.
+func (p *nodes) fullOfScans() (names []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, n := range p.all {
+		if n.isOpen() && len(n.conn.scanSlots) == scansMax {
+			names = append(names, n.name)
+		}
+	}
+	return names
 }
 
 // near selects by a hash among the nodes in the racks of the seeds, because LocalQuorum means the rack of the node

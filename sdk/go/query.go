@@ -63,6 +63,7 @@ func (b Bucket[K, V]) query(ctx context.Context, r *request, options any, prefix
 		prefixes = append(prefixes, stored)
 	}
 	r.fields = append(r.fields, string(text), prefixes)
+	r.bucket, r.scope = b.name, wholeBucket
 	return b.outside(ctx, "queries or indexes", r)
 }
 

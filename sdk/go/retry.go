@@ -18,16 +18,27 @@ const (
 	administers               // Only if it was certainly not executed.
 )
 
+// A scope decides which node gets a request for a Raft bucket.
+type scope int
+
+const (
+	oneKey      scope = iota // The leader of the key.
+	wholeBucket              // The leader of the bucket's only shard, or any node if it has several.
+	anyReplica               // Any node.
+)
+
 type request struct {
 	kind    wire.Type
 	effect  effect
 	answers []wire.Type
 	fields  []any     // The first is the deadline.
 	once    wire.Once // The fields of a write point to it.
-	// A request with a bucket goes to the leader of its key, unless isAnywhere.
-	bucket     string
-	key        []byte
-	isAnywhere bool
+	// A request without a bucket goes to any node.
+	bucket string
+	key    []byte
+	scope  scope
+	// avoided has the node at which the stream that this request continues has failed.
+	avoided []string
 	// A request with credits is a scan or a watch. After its first reply, the caller owns the stream.
 	credits int
 	stream  *call
@@ -36,6 +47,9 @@ type request struct {
 func newRequest(kind wire.Type, effect effect, answer wire.Type, fields ...any) *request {
 	return &request{kind: kind, effect: effect, answers: []wire.Type{answer}, fields: append([]any{0}, fields...)}
 }
+
+// isScan says whether the request counts towards a connection's limit of scans.
+func (r *request) isScan() bool { return r.kind == wire.Scan || r.kind == wire.Count }
 
 // limited gives the default timeout to a context without a deadline.
 func (db *DB) limited(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -86,14 +100,15 @@ func (db *DB) execute(ctx context.Context, r *request) (*wire.Reply, *Error) {
 
 func (db *DB) attempts(ctx context.Context, r *request, held *session) (*wire.Reply, *Error) {
 	var last, doubt *Error // The error of the last attempt, and of one that may have been executed.
-	var avoided []string
+	avoided := r.avoided
 	isLocal := db.isLocal(r)
 	for attempt := 0; ; attempt++ {
-		wanted := ""
-		if r.bucket != "" && (!r.isAnywhere || db.routes.isQuorum(r.bucket)) {
-			wanted = db.nodeFor(r.bucket, r.key)
+		unwanted := avoided
+		if r.isScan() && !db.routes.isQuorum(r.bucket) {
+			// A scan must not wait for a slot at the leader while another node has room.
+			unwanted = append(db.nodes.fullOfScans(), avoided...)
 		}
-		c, err := db.nodes.pick(ctx, wanted, avoided, false)
+		c, err := db.nodes.pick(ctx, db.nodeFor(r), unwanted, false)
 		if err != nil {
 			return nil, r.verdict(explained(err, last), doubt)
 		}

@@ -1,4 +1,4 @@
-// This file finds the leader of a key. A wrong result is harmless, because nodes forward requests.
+// This file finds the leader of a key or a bucket. A wrong result is harmless, because nodes forward requests.
 
 package envelopedb
 
@@ -30,9 +30,17 @@ type place struct {
 	askedAt time.Time
 }
 
+// A report has the leader of each shard as one node sees it, or "" where it knows none.
+type report struct {
+	node    string
+	leaders []string
+}
+
 type routes struct {
 	mu       sync.Mutex
 	topology wire.Topology
+	reports  []report // One for each connected node, the latest first.
+	leaders  map[int64]string
 	ring     []point
 	places   map[string]place
 	epoch    int64
@@ -41,13 +49,21 @@ type routes struct {
 	local map[effect][]string
 }
 
-func (r *routes) learn(t *wire.Topology) {
+func (r *routes) learn(node string, t *wire.Topology) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if t.ShardCount != r.topology.ShardCount || t.PointsPerShard != r.topology.PointsPerShard {
 		r.ring = ringOf(t.ShardCount, t.PointsPerShard)
 	}
 	r.topology = *t
+	latest := report{node, make([]string, len(t.Leaders))}
+	for shard, at := range t.Leaders {
+		if uint64(at) < uint64(len(t.Members)) {
+			latest.leaders[shard] = t.Members[at].Name
+		}
+	}
+	r.reports = slices.Insert(r.reportsWithout(node), 0, latest)
+	r.chooseLeaders()
 	if t.Epoch >= r.epoch {
 		r.epoch, r.quorum = t.Epoch, map[string]bool{}
 		r.local = map[effect][]string{reads: t.LocalReads, writes: t.LocalWrites}
@@ -55,6 +71,50 @@ func (r *routes) learn(t *wire.Topology) {
 			r.quorum[name] = true
 		}
 	}
+}
+
+// forget drops the report of a node that is no longer connected, because nothing would update it.
+func (r *routes) forget(node string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reports = r.reportsWithout(node)
+	r.chooseLeaders()
+}
+
+func (r *routes) reportsWithout(node string) []report {
+	return slices.DeleteFunc(r.reports, func(one report) bool { return one.node == node })
+}
+
+// chooseLeaders counts the reports of the members, because a former leader that is cut off may report last.
+// It needs the lock.
+func (r *routes) chooseLeaders() {
+	named := map[int64][]string{}
+	for _, one := range r.reports {
+		if slices.ContainsFunc(r.topology.Members, func(m wire.Member) bool { return m.Name == one.node }) {
+			for shard, leader := range one.leaders {
+				named[int64(shard)] = append(named[int64(shard)], leader)
+			}
+		}
+	}
+	r.leaders = map[int64]string{}
+	for shard, names := range named {
+		r.leaders[shard] = mostNamed(names)
+	}
+}
+
+// mostNamed returns the most frequent name, and of equals the first. It returns "" if more nodes know no leader, as
+// during an election.
+func mostNamed(names []string) (leader string) {
+	votes := map[string]int{}
+	for _, name := range names {
+		votes[name]++
+	}
+	for _, name := range names {
+		if name != "" && (votes[name] > votes[leader] || leader == "" && votes[name] == votes[leader]) {
+			leader = name
+		}
+	}
+	return leader
 }
 
 func ringOf(shards, points int64) (ring []point) {
@@ -82,13 +142,27 @@ func (r *routes) isQuorum(bucket string) bool {
 	return r.quorum[bucket]
 }
 
-// leaderOf returns "" if the leader is unknown. With mustAsk, the caller asks for the place of the bucket.
-func (r *routes) leaderOf(bucket string, key []byte) (leader string, mustAsk bool) {
+// onlyLeader returns the leader of a database with one shard, or "".
+func (r *routes) onlyLeader() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.topology.ShardCount != 1 {
+		return ""
+	}
+	return r.leaders[0]
+}
+
+// leaderOf returns "" if the request has no single leader, or that is unknown. With mustAsk, the caller asks for the
+// place of the bucket.
+func (r *routes) leaderOf(bucket string, scope scope, key []byte) (leader string, mustAsk bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := &r.topology
 	if len(t.Members) < 2 || r.ring == nil {
 		return "", false
+	}
+	if t.ShardCount == 1 {
+		return r.leaders[0], false
 	}
 	known := r.places[bucket]
 	if mustAsk = time.Since(known.askedAt) > placeAgeMax; mustAsk {
@@ -98,15 +172,12 @@ func (r *routes) leaderOf(bucket string, key []byte) (leader string, mustAsk boo
 		return "", mustAsk
 	}
 	shard := known.bucket.Shard
-	if shard < 0 {
+	if shard < 0 && scope == oneKey {
 		token := murmur3.SeedSum32(uint32(known.bucket.Seed), hashedPart(key))
 		at, _ := slices.BinarySearchFunc(r.ring, token, func(p point, token uint32) int { return cmp.Compare(p.hash, token) })
 		shard = r.ring[at%len(r.ring)].shard
 	}
-	if shard < int64(len(t.Leaders)) && uint64(t.Leaders[shard]) < uint64(len(t.Members)) {
-		leader = t.Members[t.Leaders[shard]].Name
-	}
-	return leader, mustAsk
+	return r.leaders[shard], mustAsk
 }
 
 func hashedPart(key []byte) []byte {
@@ -117,14 +188,17 @@ func hashedPart(key []byte) []byte {
 	return key
 }
 
-// nodeFor returns the node that can answer for a key without forwarding, or "".
-func (db *DB) nodeFor(bucket string, key []byte) string {
-	if db.routes.isQuorum(bucket) {
-		return db.nodes.near(murmur3.Sum32(key))
+// nodeFor returns the node that can answer a request without forwarding, or "".
+func (db *DB) nodeFor(r *request) string {
+	if db.routes.isQuorum(r.bucket) {
+		return db.nodes.near(murmur3.Sum32(r.key))
 	}
-	leader, mustAsk := db.routes.leaderOf(bucket, key)
+	if r.bucket == "" || r.scope == anyReplica {
+		return ""
+	}
+	leader, mustAsk := db.routes.leaderOf(r.bucket, r.scope, r.key)
 	if mustAsk {
-		db.nodes.background(func() { db.askPlace(bucket) })
+		db.nodes.background(func() { db.askPlace(r.bucket) })
 	}
 	return leader
 }

@@ -24,6 +24,7 @@ type stream struct {
 }
 
 func (s *stream) next(ctx context.Context) (*wire.Reply, *Error) {
+	var avoided []string
 	if r := s.request; r != nil {
 		if s.consumed++; s.consumed == r.credits/2 {
 			r.stream.conn.post(wire.Credit, int64(r.stream.id), s.consumed)
@@ -39,9 +40,11 @@ func (s *stream) next(ctx context.Context) (*wire.Reply, *Error) {
 		if s.end(); !err.isPassing() {
 			return nil, r.verdict(err, nil)
 		}
+		avoided = []string{r.stream.conn.Node}
 		sleep(ctx, backoff(0))
 	}
 	r := s.rest()
+	r.avoided = avoided
 	page, err := s.db.execute(ctx, r)
 	if err == nil {
 		s.request, s.consumed = r, 0
@@ -133,7 +136,7 @@ func (t target) pages(ctx context.Context, s *span, visit func([]wire.Entry) boo
 	pages := stream{db: t.db, rest: func() *request {
 		r := newRequest(wire.Scan, reads, wire.Page,
 			t.name, s.prefix, s.lower, s.upper, s.isReverse, s.keysOnly, s.limit, 0, scanCredits, optional(t.level))
-		r.bucket, r.isAnywhere, r.credits = t.name, true, scanCredits
+		r.bucket, r.scope, r.credits = t.name, wholeBucket, scanCredits
 		return r
 	}}
 	defer pages.end()
@@ -185,7 +188,7 @@ func (b Bucket[K, V]) Count(ctx context.Context, r Range[K]) (count int64, _ err
 		return count, err.orNil()
 	}
 	request := newRequest(wire.Count, reads, wire.Integer, b.name, s.prefix, s.lower, s.upper, optional(b.level))
-	request.bucket, request.isAnywhere = b.name, true
+	request.bucket, request.scope = b.name, wholeBucket
 	reply, err := b.db.perform(ctx, request)
 	if err != nil {
 		return 0, err

@@ -51,10 +51,11 @@ func (db *DB) Transact(ctx context.Context, work func(ctx context.Context, tx *T
 	var c *conn
 	var last *Error
 	var avoided []string
+	wanted := db.routes.onlyLeader()
 	for outages := 0; ; {
 		if c == nil {
 			var err *Error
-			if c, err = db.nodes.pick(ctx, "", avoided, false); err != nil {
+			if c, err = db.nodes.pick(ctx, wanted, avoided, false); err != nil {
 				return explained(err, last)
 			}
 		}
@@ -70,7 +71,7 @@ func (db *DB) Transact(ctx context.Context, work func(ctx context.Context, tx *T
 		case failed.isContention():
 			// The same node keeps the age of the transaction, and first locks the contended keys.
 		case failed.isOneOf(ErrUnavailable, ErrOverloaded, ErrShuttingDown, ErrFenced, ErrNoQuorum, ErrAborted):
-			avoided, c = []string{c.Node}, nil
+			wanted, avoided, c = "", []string{c.Node}, nil
 			sleep(ctx, backoff(outages))
 			outages++
 		default:

@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use crate::codec::decode;
 use crate::database::bounded;
 use crate::key::whole_key;
-use crate::transport::{Effect, Request, Route};
+use crate::transport::{Effect, Request, Route, Scope};
 use crate::wire::{Body, Operation, Reply, expiry_after, expiry_at, milliseconds, operation, reply, request};
 use crate::{Database, Decode, Error, Json, Key, Raw, Result, ToKey, Transaction};
 
@@ -102,8 +102,8 @@ pub(crate) struct Target {
 }
 
 impl Target {
-    pub fn route<'a>(&'a self, key: Option<&'a [u8]>) -> Route<'a> {
-        Route { bucket: &self.name, key, level: self.level }
+    pub fn route<'a>(&'a self, scope: Scope<'a>) -> Route<'a> {
+        Route { bucket: &self.name, scope, level: self.level }
     }
 
     pub async fn operate(&self, operation: &Operation) -> Result<Reply> {
@@ -121,7 +121,7 @@ impl Target {
             Read::Stale(most) => (4, milliseconds(bounded(most))),
         };
         let has_one_node = mode <= 2 || self.db.caller.nodes.is_quorum(&self.name);
-        let route = self.route(has_one_node.then_some(&operation.key.0));
+        let route = self.route(if has_one_node { Scope::Key(&operation.key.0) } else { Scope::Anywhere });
         let fields = body![self.name, mode, stale_ms, None::<Body>, operation.body(), false];
         let request = Request { kind: request::OPERATION, effect: Effect::Read, route, fields };
         self.db.caller.call(request, self.db.deadline()).await
@@ -129,13 +129,13 @@ impl Target {
 
     /// Sends an operation or a batch exactly once. `rest` has the fields that follow `once`.
     pub async fn write(&self, kind: u8, key: &Key, rest: Body) -> Result<Reply> {
-        let (route, fields) = (self.route(Some(&key.0)), body![self.name, 1_u8, 0_u8]);
+        let (route, fields) = (self.route(Scope::Key(&key.0)), body![self.name, 1_u8, 0_u8]);
         self.db.caller.call(Request { kind, effect: Effect::Write(rest), route, fields }, self.db.deadline()).await
     }
 
     /// Sends a request about the whole bucket. `more` has the fields that follow its name.
     pub async fn ask(&self, effect: Effect, kind: u8, more: Body) -> Result<Reply> {
-        let (route, fields) = (self.route(None), body![self.name].then(&more));
+        let (route, fields) = (self.route(Scope::All), body![self.name].then(&more));
         self.db.caller.call(Request { kind, effect, route, fields }, self.db.deadline()).await
     }
 

@@ -12,7 +12,7 @@ use ring::signature::{ED25519, UnparsedPublicKey};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::transport::{Caller, Effect, Request, Route};
+use crate::transport::{Caller, Effect, Request, Route, Scope};
 use crate::wire::{INT_MAX, reply, request, unescaped};
 use crate::{Code, Error, Result, Retry, lock};
 
@@ -82,7 +82,7 @@ impl Verifier {
         let (last, mut nonce) = (head(), Nonce::default());
         SystemRandom::new().fill(&mut nonce).map_err(|_| failed("the system has no random numbers for a nonce"))?;
         let fields = body![bucket, key, nonce[..], last.as_ref().map_or(0, |head| head.size)];
-        let route = Route { bucket, key: Some(key), level: None };
+        let route = Route { bucket, scope: Scope::Key(key), level: None };
         let request = Request { kind: request::PROVE, effect: Effect::Read, route, fields };
         let answer = caller.call(request, Instant::now() + timeout).await.map_err(|error| match error.code() {
             Code::NoKey => failed("the node says that the ledger lacks this key, and nothing can prove that"),

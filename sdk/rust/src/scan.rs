@@ -9,7 +9,7 @@ use crate::bucket::Target;
 use crate::codec::decode;
 use crate::error::Flaw;
 use crate::key::ESCAPE;
-use crate::transport::{Effect, Pages};
+use crate::transport::{Effect, Pages, Scope};
 use crate::wire::{Body, Fields, INT_MAX, reply, request};
 use crate::{Bucket, Decode, Json, Key, Result, Standalone, ToKey};
 
@@ -78,7 +78,7 @@ impl Range {
             (!is_cut || entries.is_empty(), entries)
         } else {
             let fields = fields.then(&body![0_u8, CREDITS]);
-            let page = pages.next(target.route(None), &fields, Some(target.db.timeout)).await?;
+            let page = pages.next(target.route(Scope::All), &fields, Some(target.db.timeout)).await?;
             let mut fields = page.expect(reply::PAGE)?;
             (fields.flag()?, fields.rows(Stored::read)?)
         };

@@ -9,9 +9,11 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 
-use crate::transport::{Address, Topology, murmur3};
+use crate::transport::{Address, Leaders, Place, Scope, Topology, murmur3};
 use crate::wire::{self, Body, Decoder, Fields, Reply, reply, request};
 use crate::*;
+
+mod routing;
 
 /// A xorshift generator. `SEED` in the environment replaces the seed, and a failed test shows it.
 struct Random(u64);
@@ -73,9 +75,10 @@ fn read_whole(answer: Reply) -> Result<()> {
         reply::TOPOLOGY => {
             let mut topology = Topology::default();
             topology.update(Topology::read(&mut fields)?);
-            topology.leader_of(None, b"k");
+            topology.shard_of(None, Scope::Key(b"k"));
+            Leaders::default().learn("n1", &topology);
         }
-        reply::BUCKETS => drop(fields.rows(BucketInfo::read)?),
+        reply::BUCKETS => drop(Place::read(&mut fields)?),
         reply::PAGE | reply::ENTRIES => drop((fields.flag()?, fields.rows(Entry::read)?)),
         reply::NEIGHBOURS => drop(fields.rows(|row| Ok((Entry::read(row)?, row.float()?)))?),
         reply::CHANGES => drop((fields.text()?, fields.rows(Event::read)?)),

@@ -169,7 +169,7 @@ impl Runs<'_> {
     }
 
     async fn connection(&mut self) -> Result<Arc<Connection>> {
-        let Some(run) = &self.open else { return self.db.caller.connection(Route::ANY, &[]).await };
+        let Some(run) = &self.open else { return self.db.caller.connection(Route::DATABASE, &[]).await };
         // After contention, the same node knows the age of the transaction, and locks the contended keys first.
         if self.last.as_ref().is_some_and(|last| matches!(last.code(), Code::Conflict | Code::Deadlock)) {
             return Ok(run.connection.clone());

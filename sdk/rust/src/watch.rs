@@ -12,7 +12,7 @@ use futures_util::stream::{self, BoxStream, Stream, StreamExt};
 use crate::bucket::Target;
 use crate::codec::decode;
 use crate::key::{ESCAPE, whole_key};
-use crate::transport::Pages;
+use crate::transport::{Pages, Scope};
 use crate::wire::{Fields, reply, request};
 use crate::{Bucket, Decode, Error, Key, Result, ToKey};
 
@@ -94,7 +94,7 @@ impl Feed {
     async fn next(&mut self, limit: Option<Duration>) -> Result<Page> {
         let key = self.key.as_ref().map_err(Error::clone)?.as_bytes();
         let rest = body![key, self.is_prefix, self.since, self.has_previous, CREDITS];
-        let page = self.pages.next(self.target.route(None), &rest, limit).await?;
+        let page = self.pages.next(self.target.route(Scope::Anywhere), &rest, limit).await?;
         let mut fields = page.expect(reply::CHANGES)?;
         let (token, mut events) = (fields.text()?, fields.rows(Stored::read)?);
         // The node compares bytes, so it also sends ("a\0",) for the prefix ("a",).

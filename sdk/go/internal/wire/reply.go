@@ -136,7 +136,7 @@ func (d *decoder) reply(r *Reply) {
 	case Changes:
 		r.Text, r.Entries = d.text(), recordsOf(d, d.change)
 	case Buckets:
-		r.Buckets = recordsOf(d, d.bucket)
+		d.buckets(r)
 	case Indexes:
 		r.Indexes = recordsOf(d, d.index)
 	case Error:
@@ -189,6 +189,17 @@ func (d *decoder) change(e *Entry) {
 		e.Previous = d.bytes()
 	}
 	e.ExpiryMs, e.Version, e.Token = d.int(), d.uint(), d.text()
+}
+
+func (d *decoder) buckets(r *Reply) {
+	if r.Buckets = recordsOf(d, d.bucket); !d.hasMore() || !d.isPresent() {
+		return // Earlier releases send no widths.
+	}
+	for at, width := range recordsOf(d, func(width *int64) { *width = d.int() }) {
+		if width == 1 && at < len(r.Buckets) && r.Buckets[at].Shard < 0 {
+			r.Buckets[at].Shard = 0
+		}
+	}
 }
 
 func (d *decoder) bucket(b *Bucket) {

@@ -63,7 +63,7 @@ _SHAPES: dict[int, object] = {
     LIST: ([Reply],),
     PAGE: (bool, _ENTRIES),
     ENTRIES: (bool, _ENTRIES),
-    BUCKETS: ([_BUCKET],),
+    BUCKETS: ([_BUCKET], _Optional([(int,)])),
     SESSION: (int,),
     TOPOLOGY: _TOPOLOGY,
     CHANGES: (str, [(int, bytes, bytes | None, bytes | None, int, int, str)]),

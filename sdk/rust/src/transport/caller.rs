@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use super::connection::Subscription;
 use super::nodes::Nodes;
 use super::open_calls::{OpenCalls, Wait};
-use super::routes::{BucketInfo, Place, Route};
+use super::routes::{Place, Route, Scope};
 use super::sessions::{Sessions, TTL};
 use super::{Connection, Dial, Grant, pause_of};
 use crate::wire::{Body, Reply, milliseconds, reply, request};
@@ -146,8 +146,7 @@ impl Caller {
         // The error of this task is dropped, because the call on the bucket reports the same.
         tokio::spawn(async move {
             let found = caller.ask_own(Effect::Read, request::DESCRIBE_BUCKET, body![bucket, false], now + OWN_TIMEOUT);
-            let infos = found.await?.expect(reply::BUCKETS)?.rows(BucketInfo::read)?;
-            let place = infos.first().map(|info| Place { seed: info.seed, shard: info.shard });
+            let place = Place::read(&mut found.await?.expect(reply::BUCKETS)?)?;
             lock(&caller.places).insert(bucket, (place, now + PLACE_AGE_MAX));
             Ok::<_, Error>(())
         });
@@ -156,7 +155,8 @@ impl Caller {
 
     /// A connection for this route, to a node that is not avoided if there is one.
     pub async fn connection(self: &Arc<Self>, route: Route<'_>, avoided: &[Arc<str>]) -> Result<Arc<Connection>> {
-        let place = route.key.and_then(|_| self.place_of(route.bucket));
+        let needs_place = route.scope != Scope::Anywhere && !route.bucket.is_empty();
+        let place = if needs_place { self.place_of(route.bucket) } else { None };
         match self.nodes.pick(route, place, avoided) {
             Some(connection) => Ok(connection),
             None => Box::pin(self.nodes.wait(false)).await,

@@ -13,9 +13,9 @@ use std::time::Duration;
 pub use caller::{Caller, Effect, Pages, Request, remaining_ms};
 pub use connection::{Connection, Dial, Login};
 pub use open_calls::Wait;
-pub use routes::{Address, BucketInfo, Route};
+pub use routes::{Address, BucketInfo, Route, Scope};
 #[cfg(test)]
-pub use routes::{Topology, murmur3};
+pub use routes::{Leaders, Place, Topology, murmur3};
 pub use sessions::Grant;
 
 /// Exponential backoff with full jitter, so that many clients do not return at the same moment.

@@ -7,7 +7,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 
-use super::routes::{Place, Route, Topology, murmur3};
+use super::routes::{Leaders, Place, Route, Scope, Topology, murmur3};
 use super::{Address, Connection, Dial, pause_of};
 use crate::{Error, Result, Retry, lock, process_id};
 
@@ -32,6 +32,12 @@ impl Node {
         Self { address, name, task: None, connection: None, failure: None, failures: 0, retry_at: Instant::now() }
     }
 
+    /// The connection, if it takes calls.
+    fn connection(&mut self) -> Option<Arc<Connection>> {
+        self.connection.take_if(|connection| !connection.is_open());
+        self.connection.clone().filter(|connection| !connection.is_probed())
+    }
+
     fn is_active(&self) -> bool {
         self.task.as_ref().is_some_and(|task| !task.is_finished())
     }
@@ -41,6 +47,7 @@ impl Node {
 struct State {
     nodes: Vec<Node>,
     topology: Topology,
+    leaders: Leaders,
     turn: usize,
     process: u32,
     is_closed: bool,
@@ -68,6 +75,7 @@ impl Nodes {
         let mut state = lock(&self.state);
         if std::mem::replace(&mut state.process, process) != process {
             state.nodes = state.nodes.drain(..).map(|node| Node::new(node.address, node.name)).collect();
+            state.leaders = Leaders::default();
         }
         state
     }
@@ -76,12 +84,16 @@ impl Nodes {
         lock(&self.state).topology.quorum_buckets.contains(bucket)
     }
 
-    /// An open connection: to the node of the key if possible, otherwise to another, which forwards the request.
+    /// An open connection: to the node of the route if possible, otherwise to another, which forwards the request.
     pub fn pick(self: &Arc<Self>, route: Route, place: Option<Place>, avoided: &[Arc<str>]) -> Option<Arc<Connection>> {
-        let State { nodes, topology, turn, is_closed: false, .. } = &mut *self.own_state() else { return None };
-        let usable = |node: &mut Node| self.connection_to(node).filter(|open| !avoided.contains(&open.node));
+        let State { nodes, topology, leaders, turn, is_closed: false, .. } = &mut *self.own_state() else {
+            return None;
+        };
+        // The reports of all nodes decide who leads, and a retry needs another node at once.
+        nodes.iter_mut().for_each(|node| self.dial_if_due(node));
+        let usable = |node: &mut Node| node.connection().filter(|open| !avoided.contains(&open.node));
         let is_quorum = topology.quorum_buckets.contains(route.bucket);
-        if let Some(leader) = route.key.filter(|_| !is_quorum).and_then(|key| topology.leader_of(place, key))
+        if let Some(leader) = topology.shard_of(place, route.scope).filter(|_| !is_quorum).and_then(|at| leaders.of(at))
             && let Some(open) = nodes.iter_mut().filter(|node| node.name == leader).find_map(usable)
         {
             return Some(open);
@@ -95,7 +107,7 @@ impl Nodes {
             if open.iter().any(is_near) {
                 open.retain(is_near);
             }
-            choice = murmur3(route.key.unwrap_or_default(), 0) as usize;
+            choice = murmur3(if let Scope::Key(key) = route.scope { key } else { &[] }, 0) as usize;
         }
         Some(open.swap_remove(choice.checked_rem(open.len())?))
     }
@@ -151,13 +163,11 @@ impl Nodes {
         state.nodes.drain(..).filter_map(|node| node.task).for_each(|task| task.abort());
     }
 
-    /// Starts to connect if the node has no connection.
-    fn connection_to(self: &Arc<Self>, node: &mut Node) -> Option<Arc<Connection>> {
-        node.connection.take_if(|connection| !connection.is_open());
-        if node.connection.is_none() && !node.is_active() && Instant::now() >= node.retry_at {
+    /// Starts to connect if the node has no connection, and its pause has ended.
+    fn dial_if_due(self: &Arc<Self>, node: &mut Node) {
+        if !node.is_active() && Instant::now() >= node.retry_at {
             node.task = Some(tokio::spawn(self.clone().run(node.address.clone())));
         }
-        node.connection.clone().filter(|connection| !connection.is_probed())
     }
 
     /// One connection has gone silent, and a firewall may have forgotten all of them. So a call takes the first that
@@ -171,13 +181,16 @@ impl Nodes {
         let error = match opened.unwrap_or_else(|_| Err(Error::unavailable("no greeting in time"))) {
             Err(error) => error,
             Ok((link, topology)) => {
-                self.change(&address, |node| node.name = link.connection.node.to_string());
+                let name = link.connection.node.clone();
+                self.change(&address, |node| node.name = name.to_string());
                 // Callers must know the quorum buckets before they can use the connection.
-                self.learn(topology);
+                self.learn(&name, topology);
                 self.change(&address, |node| {
                     (node.connection, node.failure, node.failures) = (Some(link.connection.clone()), None, 0);
                 });
-                link.serve(|topology| self.learn(topology), || self.probe()).await
+                let error = link.serve(|topology| self.learn(&name, topology), || self.probe()).await;
+                self.forget(&name);
+                error
             }
         };
         let (retry, message) = (error.retry(), format!("{address}: {}", error.message()));
@@ -195,9 +208,18 @@ impl Nodes {
         self.changed.notify_waiters();
     }
 
-    fn learn(&self, report: Topology) {
-        let State { nodes, topology, is_closed: false, .. } = &mut *lock(&self.state) else { return };
+    /// Follows the end of a connection. The node may still be connected under another address.
+    fn forget(&self, name: &str) {
+        let State { nodes, topology, leaders, .. } = &mut *lock(&self.state);
+        if !nodes.iter().filter_map(|node| node.connection.as_ref()).any(|one| *one.node == *name && one.is_open()) {
+            leaders.forget(name, topology);
+        }
+    }
+
+    fn learn(&self, reporter: &str, report: Topology) {
+        let State { nodes, topology, leaders, is_closed: false, .. } = &mut *lock(&self.state) else { return };
         topology.update(report);
+        leaders.learn(reporter, topology);
         let members =
             || topology.members.iter().take(NODES_MAX).filter_map(|one| Some((one.address.as_ref()?, &one.name)));
         let is_wanted =

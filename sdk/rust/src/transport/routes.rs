@@ -1,6 +1,6 @@
-//! Finds the leader of a key. A wrong result is harmless, because nodes forward requests.
+//! Finds the leader of a key or a bucket. A wrong result is harmless, because nodes forward requests.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt;
 
 use crate::Result;
@@ -10,17 +10,28 @@ const DEFAULT_PORT: u16 = 9001;
 /// A larger ring is not built, and any node is used.
 const POINTS_MAX: usize = 256 * 1024;
 
-/// The bucket and the key that choose the node. Without a key, any node will do.
+/// The keys whose leader gets a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Scope<'a> {
+    Key(&'a [u8]),
+    /// All keys of the bucket, or without one of the database. They have a leader if they lie in one shard.
+    All,
+    /// Any node will do.
+    Anywhere,
+}
+
+/// The bucket and the keys that choose the node.
 #[derive(Clone, Copy)]
 pub struct Route<'a> {
     pub bucket: &'a str,
-    pub key: Option<&'a [u8]>,
+    pub scope: Scope<'a>,
     /// The level of the handle. The one that is sent depends on the node.
     pub level: Option<&'static str>,
 }
 
 impl Route<'_> {
-    pub const ANY: Self = Self { bucket: "", key: None, level: None };
+    pub const ANY: Self = Self { bucket: "", scope: Scope::Anywhere, level: None };
+    pub const DATABASE: Self = Self { scope: Scope::All, ..Self::ANY };
 }
 
 /// The rule by which a bucket places its keys.
@@ -29,6 +40,16 @@ pub struct Place {
     pub seed: u32,
     /// The shard of a bucket that lies in one.
     pub shard: Option<usize>,
+}
+
+impl Place {
+    /// Reads the first bucket of the reply `buckets`. Earlier releases send no widths.
+    pub fn read(fields: &mut Fields) -> Result<Option<Self>> {
+        let infos = fields.rows(BucketInfo::read)?;
+        let widths = fields.optional(|rest| rest.rows(|layout| layout.int::<usize>()))?.unwrap_or_default();
+        let only_shard = (widths.first() == Some(&1)).then_some(0);
+        Ok(infos.first().map(|info| Self { seed: info.seed, shard: info.shard.or(only_shard) }))
+    }
 }
 
 /// A bucket in the list of [`Database::list_buckets`](crate::Database::list_buckets).
@@ -99,6 +120,7 @@ pub struct Topology {
     epoch: u64,
     /// The number of shards, and of points for each.
     shape: (usize, usize),
+    /// The position of each shard's leader among the members.
     leaders: Vec<i64>,
     /// The hash and the shard of each point, in ascending order.
     ring: Vec<(u32, usize)>,
@@ -139,21 +161,65 @@ impl Topology {
         }
     }
 
-    pub fn leader_of(&self, place: Option<Place>, key: &[u8]) -> Option<&str> {
-        let shard = match place {
-            _ if self.shape.0 == 1 => 0,
-            Some(Place { shard: Some(shard), .. }) => shard,
-            _ => {
+    pub fn shard_of(&self, place: Option<Place>, scope: Scope) -> Option<usize> {
+        match scope {
+            Scope::Anywhere => None,
+            _ if self.shape.0 == 1 => Some(0),
+            Scope::All => place?.shard,
+            Scope::Key(key) => place?.shard.or_else(|| {
                 let token = murmur3(tag_of(key).unwrap_or(key), place?.seed);
-                self.ring.get(self.ring.partition_point(|(hash, _)| *hash < token)).or(self.ring.first())?.1
-            }
-        };
-        Some(&self.members.get(usize::try_from(*self.leaders.get(shard)?).ok()?)?.name)
+                Some(self.ring.get(self.ring.partition_point(|(hash, _)| *hash < token)).or(self.ring.first())?.1)
+            }),
+        }
     }
 
     pub fn rack_of(&self, name: &str) -> Option<&str> {
         self.members.iter().find(|member| member.name == name).map(|member| member.rack.as_str())
     }
+}
+
+/// The leader of each shard, chosen from the reports of all connected members. The latest report alone may be that of
+/// a former leader that is cut off.
+#[derive(Default)]
+pub struct Leaders {
+    /// Each node with the leaders that it names, the latest report first.
+    reports: Vec<(String, Vec<Option<String>>)>,
+    chosen: Vec<Option<String>>,
+}
+
+impl Leaders {
+    pub fn of(&self, shard: usize) -> Option<&str> {
+        self.chosen.get(shard)?.as_deref()
+    }
+
+    pub fn learn(&mut self, reporter: &str, latest: &Topology) {
+        let name_at = |at: &i64| Some(latest.members.get(usize::try_from(*at).ok()?)?.name.clone());
+        self.reports.retain(|(name, _)| name != reporter);
+        self.reports.insert(0, (reporter.into(), latest.leaders.iter().map(name_at).collect()));
+        self.choose(latest);
+    }
+
+    /// Drops the report of a node that is no longer connected, because nothing would update it.
+    pub fn forget(&mut self, reporter: &str, latest: &Topology) {
+        self.reports.retain(|(name, _)| name != reporter);
+        self.choose(latest);
+    }
+
+    fn choose(&mut self, latest: &Topology) {
+        let is_member = |name: &str| latest.members.iter().any(|member| member.name == name);
+        let reports = Vec::from_iter(self.reports.iter().filter(|(name, _)| is_member(name)));
+        let named = |shard: usize| Vec::from_iter(reports.iter().filter_map(|(_, leaders)| leaders.get(shard)));
+        self.chosen = (0..latest.leaders.len()).map(|shard| most_named(&named(shard))).collect();
+    }
+}
+
+/// The most frequent name, and of equals the first. There is none if more nodes know no leader, as during an election.
+fn most_named(names: &[&Option<String>]) -> Option<String> {
+    let mut votes = HashMap::<_, usize>::new();
+    for name in names {
+        *votes.entry(name).or_default() += 1;
+    }
+    names.iter().rev().max_by_key(|name| (votes[name], name.is_some())).and_then(|name| (*name).clone())
 }
 
 /// The bytes between the first `{` and the next `}`, if there are any.

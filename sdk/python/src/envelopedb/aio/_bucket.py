@@ -11,6 +11,7 @@ from .. import _arguments as arguments
 from .. import _asyncio as runtime
 from .. import _wire as wire
 from .._arguments import Condition, Duration, Level, Operation, PutOptions, Range, Read, Terms
+from .._routes import Scope
 from ..errors import (
     DuplicateError,
     EnvelopeError,
@@ -64,8 +65,7 @@ class Bucket(Keys[T]):
         return await self._call(operation).finish()
 
     async def _ask(self, kind: int, fields: list[Any], answer: int, effect: Effect = Effect.READ) -> list[Any]:
-        key = b"" if self._caller.is_quorum(self.name) else None
-        call = Call(self._caller, effect, kind, [self.name, *fields], self._terms.timeout, self.name, key)
+        call = Call(self._caller, effect, kind, [self.name, *fields], self._terms.timeout, self.name, Scope.BUCKET)
         return wire.expect(await call.finish(), answer)
 
     async def _pages(self, keys: Range, keys_only: bool) -> AsyncIterator[list[Any]]:

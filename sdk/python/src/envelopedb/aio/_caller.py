@@ -13,7 +13,7 @@ from typing import Any
 from .. import _asyncio as runtime
 from .. import _wire as wire
 from .._open_calls import OpenCall, OpenCalls, closed_error
-from .._routes import Place
+from .._routes import Place, Scope, place_in
 from .._sessions import TTL, Grant, Session, Sessions
 from .._settings import Settings
 from ..errors import DeadlineExceededError, EnvelopeError, ShuttingDownError, error_of
@@ -99,7 +99,7 @@ class Caller:
     async def _send_waves(self, calls: Iterable["Call"]) -> list[wire.Reply | EnvelopeError]:
         outcomes: list[wire.Reply | EnvelopeError] = []
         wave: list[Call] = []
-        written: set[bytes | None] = set()
+        written: set[bytes | Scope | None] = set()
 
         async def finish_wave() -> bool:
             ended = [await call.outcome() for call in wave]
@@ -134,17 +134,17 @@ class Caller:
     def is_quorum(self, bucket: str | None) -> bool:
         return bucket in self.nodes.topology.quorum_buckets
 
-    def leader_of(self, bucket: str, key: bytes) -> str | None:
+    def leader_of(self, bucket: str, key: bytes | Scope) -> str | None:
         topology = self.nodes.topology
         if bucket in topology.quorum_buckets:
-            return self.nodes.near(key)
+            return self.nodes.near(b"" if isinstance(key, Scope) else key)
         place, stale_at = self._places.get(bucket, (None, 0.0))
         if topology.shard_count > 1 and monotonic() >= stale_at and not self.nodes.is_closed:
             if len(self._places) >= _PLACES_MAX:
                 self._places = {}
             self._places[bucket] = (place, monotonic() + _ASK_TIMEOUT)
             runtime.spawn(self._find_place, bucket)
-        return topology.leader_of(place, key)
+        return self.nodes.leader_of(place, key)
 
     def forget_place(self, bucket: str) -> None:
         self._places.pop(bucket, None)
@@ -153,8 +153,7 @@ class Caller:
         # A call on the bucket itself reports the error.
         with contextlib.suppress(EnvelopeError):
             found = await self.ask(Effect.READ, wire.DESCRIBE_BUCKET, [bucket, False], wire.BUCKETS, _ASK_TIMEOUT)
-            for info in found[0]:
-                self._places[bucket] = Place(info[2], info[8] if len(info) > 8 else None), monotonic() + _PLACE_AGE_MAX
+            self._places[bucket] = place_in(found), monotonic() + _PLACE_AGE_MAX
 
     async def grant(self, deadline: float) -> Grant:
         """Waits for a free sequence, and opens another session if all are full."""
@@ -201,7 +200,7 @@ class Caller:
 class Attempts:
     """Chooses the node for each attempt of a request, and decides after a failure whether there is another."""
 
-    def __init__(self, caller: Caller, bucket: str | None, key: bytes | None) -> None:
+    def __init__(self, caller: Caller, bucket: str | None, key: bytes | Scope | None) -> None:
         self.key = key
         self._caller, self._bucket = caller, bucket
         self._avoided: tuple[str, ...] = ()
@@ -250,7 +249,7 @@ class Call(Attempts):
         fields: list[Any],
         timeout: float,
         bucket: str | None = None,
-        key: bytes | None = None,
+        key: bytes | Scope | None = None,
     ) -> None:
         super().__init__(caller, bucket, key)
         self.effect = effect
@@ -363,7 +362,7 @@ class Pages(Attempts):
     """The replies to a scan or a watch. After a failure, another node gets the request for the rest."""
 
     def __init__(self, caller: Caller, kind: int, fields: Callable[[], list[Any]], bucket: str) -> None:
-        super().__init__(caller, bucket, b"" if caller.is_quorum(bucket) else None)
+        super().__init__(caller, bucket, Scope.BUCKET if kind == wire.SCAN or caller.is_quorum(bucket) else None)
         self._kind, self._fields = kind, fields
         self._inbox = runtime.Inbox()
         self._sent: tuple[Connection, int] | None = None

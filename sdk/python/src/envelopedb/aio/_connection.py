@@ -37,6 +37,10 @@ class Connection:
         self._waiting: dict[int, Receiver] = {}
         self._end: str | None = None
 
+    @property
+    def is_open(self) -> bool:
+        return self._end is None
+
     def send(self, kind: int, body: list[Any], receiver: Receiver) -> int:
         """Returns the id of the request. The receiver gets an error if the connection breaks."""
         while (request_id := next(self._ids) % 0xFFFFFFFF + 1) in self._waiting:

@@ -1,5 +1,6 @@
 """The nodes that a client knows, from its settings and from other nodes, with one connection to each."""
 
+import functools
 import itertools
 import random
 import threading
@@ -9,7 +10,7 @@ from typing import Any
 
 from .. import _asyncio as runtime
 from .._open_calls import closed_error
-from .._routes import Topology, token_of
+from .._routes import Place, Scope, Topology, choose_leaders, token_of
 from .._settings import Settings, split_address
 from ..errors import EnvelopeError, ProtocolError, UnavailableError, error_of
 from ._connection import Connection
@@ -44,17 +45,25 @@ class Nodes:
         self._settings = settings
         # The list is replaced, never changed, so readers need no lock.
         self._nodes = [_Node(address) for address in settings.addresses]
+        # The last report of each connected node, in the order of their arrival.
+        self._reports: dict[str, Topology] = {}
+        self._leaders: dict[int, str] = {}
         self._learning = threading.Lock()
         self._turns = itertools.count()
 
     def pick(self, name: str | None, avoided: Container[str] = ()) -> Connection | None:
         """An open connection: to this node if possible, otherwise to another, which forwards the request."""
-        if name is not None and name not in avoided:
-            for node in self._nodes:
-                if node.name == name and (connection := self._connection_to(node)):
-                    return connection
-        others = [one for one in map(self._connection_to, self._nodes) if one and one.node not in avoided]
-        return others[next(self._turns) % len(others)] if others else None
+        # This connects to all nodes, because their reports decide who leads, and a retry needs another node at once.
+        usable = [one for one in map(self._connection_to, self._nodes) if one and one.node not in avoided]
+        for connection in usable:
+            if connection.node == name:
+                return connection
+        return usable[next(self._turns) % len(usable)] if usable else None
+
+    def leader_of(self, place: Place | None, key: bytes | Scope) -> str | None:
+        """Without a place, only the leader of a database with one shard is known."""
+        shard = self.topology.shard_of(place, key)
+        return None if shard is None else self._leaders.get(shard)
 
     def near(self, key: bytes) -> str | None:
         """The node for a key of a quorum bucket. It is in a rack that the settings name, which defines LOCAL_QUORUM."""
@@ -140,10 +149,10 @@ class Nodes:
             connection = node.dialed = Connection(label, await runtime.dial(node.address, self._settings.tls, timeout))
             topology = await connection.greet(credentials, deadline)
             node.name = connection.node
-            self._learn(topology)
+            self._learn(connection.node, topology)
             node.connection, node.failure, node.failures = connection, None, 0
             if not self.is_closed:
-                await connection.serve(self._learn, self._probe)
+                await connection.serve(functools.partial(self._learn, connection.node), self._probe)
         except Exception as cause:
             # No caller waits here, so every error is kept for the next one, also that of a token function.
             reason = str(cause) or type(cause).__name__
@@ -153,6 +162,8 @@ class Nodes:
             if connection is not None:
                 node.connection = None
                 connection.fail(reason)
+                with self._learning:
+                    self._choose_leaders()
         finally:
             node.connection = node.dialed = None
             if connection is not None:
@@ -162,9 +173,19 @@ class Nodes:
             node.failures += 1
             node.active.release()
 
-    def _learn(self, fields: list[Any]) -> None:
+    def _choose_leaders(self) -> None:
+        """It drops the reports of nodes without a connection, because nothing would update them."""
+        connected = {one.node for node in self._nodes if (one := node.dialed) and one.is_open}
+        self._reports = {name: report for name, report in self._reports.items() if name in connected}
+        members = self.topology.addresses
+        self._leaders = choose_leaders([report for name, report in reversed(self._reports.items()) if name in members])
+
+    def _learn(self, reporter: str, fields: list[Any]) -> None:
         with self._learning:
             self.topology = Topology(fields, self.topology)
+            self._reports.pop(reporter, None)
+            self._reports[reporter] = self.topology
+            self._choose_leaders()
             members = {name: split_address(address) for name, address in self.topology.addresses.items()}
             wanted = [*self._settings.addresses, *members.values()]
             nodes = [node for node in self._nodes if node.active.locked() or node.address in wanted]

@@ -11,6 +11,7 @@ from typing import Any, TypeVar, overload
 from .. import _asyncio as runtime
 from .. import _wire as wire
 from .._arguments import Operation, Range
+from .._routes import Scope
 from .._sessions import Grant
 from ..errors import EnvelopeError, InvalidArgumentError, ProtocolError, UnavailableError, UnknownOutcomeError
 from ..keys import Key, key_bytes
@@ -178,7 +179,7 @@ async def run(caller: Caller, work: Callable[[Transaction], Awaitable[R]], timeo
     deadline, number = monotonic() + timeout, next(caller.transaction_numbers)
     nodes, attempt, outages = caller.nodes, 0, 0
     last: EnvelopeError | None = None
-    connection = nodes.pick(None) or await nodes.wait(deadline)
+    connection = nodes.pick(nodes.leader_of(None, Scope.BUCKET)) or await nodes.wait(deadline)
     while connection is not None:
         attempt += 1
         transaction = Transaction(caller, connection, number, deadline, attempt)
