@@ -227,3 +227,16 @@ test("the elements of an array that a schema has filtered are not taken for eras
   expect(strippedField({ list }, { list: list.slice(1) })).toBeNull();
   expect(strippedField({ list }, { list: [{}, list[1]] })).toBe(".list[0].isDone");
 });
+
+test("a schema does not turn a promise into its defaults, unless it awaits the promise", async () => {
+  await using db = await inMemory();
+  await db.buckets.create("counts");
+  const schema = z.object({ n: z.number().default(0) });
+  const plain = db.bucket("counts", { schema });
+  for (let i = 0; i < 2; i++) {
+    await expect(plain.put("a", Promise.resolve({ n: 1 }))).rejects.toThrow("await it first");
+    await plain.put("b", {});
+  }
+  await db.bucket("counts", { schema: z.promise(schema) }).put("c", Promise.resolve({ n: 1 }));
+  expect(await plain.getMany(["a", "c"])).toEqual([undefined, { n: 1 }]);
+});

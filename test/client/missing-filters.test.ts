@@ -62,6 +62,8 @@ describe.each([
         await expect(within(plain, (bucket) => bucket.find(options).delete())).rejects.toMatchObject(REFUSED);
       for (const options of UNREADABLE)
         await expect(within(plain, (bucket) => bucket.clear(options))).rejects.toMatchObject(REFUSED);
+      for (const name of ["where", "prefix", "offset"])
+        await expect(within(plain, (bucket) => bucket.find({ [name]: null }).delete())).rejects.toThrow();
       expect(await plain.count()).toBe(2);
     });
 
