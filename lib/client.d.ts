@@ -1,6 +1,7 @@
 import { Head, Proof, VerifiedHead, Trust } from './proof.js';
 export { ProofError } from './proof.js';
 
+/** The interface of a codec, which codec.ts, structured-codec.ts and programs implement. Types only. */
 interface Codec<T> {
     /** The codec's name in error messages. */
     readonly name: string;
@@ -8,6 +9,7 @@ interface Codec<T> {
     /** `stored` may be a view of a larger buffer; parts of it that are returned must be copied. */
     decode(stored: Uint8Array): T;
 }
+
 /** Stores bytes unchanged. A long array with its own buffer is returned without a copy. */
 declare const bytes: Codec<Uint8Array>;
 /** Stores text as UTF-8. */
@@ -397,6 +399,17 @@ declare const TABLE: readonly [{
     readonly feature: 160;
     readonly isChangeable: false;
     readonly isCopiedToShards: false;
+}, {
+    readonly field: "group";
+    readonly name: "group";
+    readonly word: "group";
+    readonly label: "Group";
+    readonly description: "A new bucket with a group lies in a single shard: that of the group's oldest bucket.";
+    readonly type: SettingType<string, string, string>;
+    readonly right: "admin";
+    readonly feature: 221;
+    readonly isChangeable: false;
+    readonly isCopiedToShards: false;
 }];
 type Row = (typeof TABLE)[number];
 /** The settings as replies show them, by field or by name. */
@@ -472,6 +485,7 @@ interface FilterOptions<T> extends CallOptions {
     readonly prefix?: Key | undefined;
     /** Uses only the index with this name. */
     readonly index?: string | undefined;
+    /** Leaves out the values. The type of the result shows that only if the type of the options requires this field. */
     readonly keysOnly?: boolean | undefined;
 }
 interface FindOptions<T> extends FilterOptions<T> {
@@ -605,23 +619,28 @@ interface Indexes<T> {
     /** Compares the index with all values. The default timeout is an hour. */
     verify(name: string, options?: CallOptions): Promise<IndexReport>;
 }
+type MayBeKeysOnly = {
+    readonly keysOnly?: boolean | undefined;
+};
 /** The calls that find JSON values by their content. */
 interface BucketQueries<T, K = string> {
     readonly indexes: Indexes<T>;
     /** Finds values through an index. `timeoutMs` applies to each page. */
     find(options: FindOptions<T> & {
-        readonly keysOnly: true;
-    }): Query<KeyEntry<K>, FieldPath<T>>;
-    find(options: FindOptions<T> & {
-        readonly keysOnly?: false;
+        readonly keysOnly: false;
     }): Query<Entry<T, K>, FieldPath<T>>;
+    find(options: FindOptions<T> & {
+        readonly keysOnly: boolean;
+    }): Query<KeyEntry<K>, FieldPath<T>>;
+    find(options: FindOptions<T> & MayBeKeysOnly): Query<Entry<T, K>, FieldPath<T>>;
     /** Finds the values whose vector in an indexed field is nearest, the nearest first. */
     nearest(field: FieldPath<T>, vector: ArrayLike<number>, options: NearestOptions<T> & {
-        readonly keysOnly: true;
-    }): Promise<Neighbour<KeyEntry<K>>[]>;
-    nearest(field: FieldPath<T>, vector: ArrayLike<number>, options?: NearestOptions<T> & {
-        readonly keysOnly?: false;
+        readonly keysOnly: false;
     }): Promise<Neighbour<Entry<T, K>>[]>;
+    nearest(field: FieldPath<T>, vector: ArrayLike<number>, options: NearestOptions<T> & {
+        readonly keysOnly: boolean;
+    }): Promise<Neighbour<KeyEntry<K>>[]>;
+    nearest(field: FieldPath<T>, vector: ArrayLike<number>, options?: NearestOptions<T> & MayBeKeysOnly): Promise<Neighbour<Entry<T, K>>[]>;
 }
 
 /** The interface of schemas and migrations. Types only. */
@@ -1639,13 +1658,13 @@ interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, 
      * written. It copies only the list of an array, Map or Set, so leave the entries, keys and values unchanged until the
      * call ends. A generator is read as the writes proceed, and may reuse its objects.
      */
-    putMany(entries: Iterable<readonly [Key, T]>, options?: KeyOptions & Expiry): Promise<void>;
+    putMany(entries: Iterable<readonly [Key, T]>, options?: PutOptions<T>): Promise<void>;
     /** Deletes a key, and returns whether it existed. */
     delete(key: Key, options?: DeleteOptions<T>): Promise<boolean>;
     /** Deletes a key, and returns its previous value. */
     take(key: Key, options?: DeleteOptions<T>): Promise<T | undefined>;
     /** Deletes many keys, not atomically. Returns the number of keys that existed. */
-    deleteMany(keys: readonly Key[], options?: KeyOptions): Promise<number>;
+    deleteMany(keys: readonly Key[], options?: DeleteOptions<T>): Promise<number>;
     /**
      * Deletes the keys of a prefix or range, or all keys, in steps and not atomically. Returns how many it deleted.
      * `timeoutMs` applies to each step.
@@ -1711,16 +1730,21 @@ interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, 
     scan(options: ScanOptions & {
         readonly versions: true;
     }): AsyncIterableIterator<VersionedEntry<T, K>>;
-    scan(options?: ScanOptions & {
-        readonly keysOnly?: false;
+    scan(options: ScanOptions & {
+        readonly keysOnly: false;
     }): AsyncIterableIterator<Entry<T, K>>;
+    scan(options: ScanOptions & {
+        readonly keysOnly: boolean;
+    }): AsyncIterableIterator<KeyEntry<K>>;
+    scan(options?: ScanOptions): AsyncIterableIterator<Entry<T, K>>;
     /** Returns one page of a scan, and a cursor with which any client can fetch the next one later. */
     scanPage(options: PageOptions & {
-        readonly keysOnly: true;
-    }): Promise<Page<KeyEntry<K>>>;
-    scanPage(options?: PageOptions & {
-        readonly keysOnly?: false;
+        readonly keysOnly: false;
     }): Promise<Page<Entry<T, K>>>;
+    scanPage(options: PageOptions & {
+        readonly keysOnly: boolean;
+    }): Promise<Page<KeyEntry<K>>>;
+    scanPage(options?: PageOptions): Promise<Page<Entry<T, K>>>;
     /** Counts the keys of the bucket, or those of a prefix or range. The node walks over them, and sends the number. */
     count(options?: CountOptions): Promise<number>;
 }

@@ -468,45 +468,861 @@ var init_errors2 = __esm(() => {
       share();
 });
 
-// src/client/lost-values.ts
-function findLoss(value, loss) {
-  above.length = 0;
-  const found = searched(value, loss);
-  return found === null ? null : `${found.what} at $${found.path}`;
+// src/core/bucket-kinds.ts
+function isQuorum(settings) {
+  return settings?.consistency === "quorum";
 }
-function searched(value, loss) {
+function isLedger(settings) {
+  return settings?.integrity === "ledger";
+}
+function isState(settings) {
+  return settings?.integrity === "state";
+}
+function isForQueues(settings) {
+  return settings.queues === "on";
+}
+function kindOf(settings) {
+  if (isQuorum(settings))
+    return "quorum";
+  if (isLedger(settings))
+    return "ledger";
+  if (isState(settings))
+    return "state";
+  if (isForQueues(settings))
+    return "queues";
+  return settings.placement === "single" ? "single" : "plain";
+}
+function supports(settings, capability) {
+  const row = CAPABILITIES[capability];
+  return !row.refusedBy.includes(kindOf(settings));
+}
+var RAFT_BUCKET = "a bucket with the consistency raft", orRaft = (other) => `${other}, or ${RAFT_BUCKET}`, CAPABILITIES;
+var init_bucket_kinds = __esm(() => {
+  CAPABILITIES = {
+    computedWrites: {
+      refusedBy: ["quorum"],
+      what: "a write that depends on the old value",
+      instead: orRaft("GET, SET and DEL if a concurrent write may be lost")
+    },
+    transactions: { refusedBy: ["quorum"], what: "a transaction", instead: orRaft("single commands or a pipeline") },
+    scripts: { refusedBy: ["quorum"], what: "a script", instead: orRaft("single commands") },
+    past: { refusedBy: ["quorum"], what: "a snapshot or history", instead: orRaft("GET and scans of the present") },
+    watches: { refusedBy: ["quorum"], what: "a watch of changes", instead: orRaft("scans") },
+    notifications: { refusedBy: ["quorum"], what: "a keyspace notification", instead: orRaft("PUBLISH after each write") },
+    tracking: { refusedBy: ["quorum"], what: "CLIENT TRACKING", instead: orRaft("a connection without a cache") },
+    indexes: { refusedBy: ["quorum", "queues"], what: "an index, a query or a vector search" },
+    schemas: { refusedBy: ["quorum", "queues"], what: "a schema" },
+    orderedSettings: { refusedBy: ["quorum"], what: "the setting" },
+    syncReads: { refusedBy: ["quorum"], what: "getSync or scanSync", instead: "get and scan" },
+    collections: {
+      refusedBy: ["quorum", "ledger", "state"],
+      what: "a collection",
+      because: "holds only strings",
+      instead: orRaft("strings only")
+    },
+    caching: { refusedBy: ["quorum", "ledger", "queues"], what: "eviction or a default expiry", because: "keeps its records" },
+    spreading: { refusedBy: ["queues"], what: "spreading over shards" },
+    removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
+    proofs: {
+      refusedBy: ["plain", "single", "quorum", "queues"],
+      what: "a root, a proof or a ledger (ROOT, PROVE, LEDGER)",
+      because: "keeps no hashes for proofs: it was not created with INTEGRITY ledger or state",
+      instead: "a bucket with the setting integrity"
+    }
+  };
+});
+
+// src/core/durability.ts
+function durabilityLevel(durability) {
+  if (durability === SYNC)
+    return "sync";
+  return durability === OS_DECIDES ? "os" : "interval";
+}
+function durabilityText(durability) {
+  const level = durabilityLevel(durability);
+  return level === "interval" ? `interval:${durability}` : level;
+}
+function parseDurability(text) {
+  if (text === "sync")
+    return SYNC;
+  if (text === "os")
+    return OS_DECIDES;
+  const digits = /^interval:([1-9][0-9]{0,4})$/.exec(text)?.[1];
+  const ms = Number(digits ?? Number.NaN);
+  return ms <= INTERVAL_MS_MAX ? ms : null;
+}
+var SYNC = 0, OS_DECIDES = 65535, INTERVAL_MS_MAX = 60000;
+
+// src/core/levels.ts
+function parseLevel(text) {
+  const word = text.toLowerCase().replace("-", "_");
+  return LEVELS.find((level) => level === word) ?? null;
+}
+function unknownLevel(text) {
+  return `unknown level ${JSON.stringify(text.slice(0, 32))}; a level is one, quorum, local_quorum or all`;
+}
+function levelProblem({
+  level,
+  partition
+}) {
+  if (level !== undefined && (typeof level !== "string" || parseLevel(level) === null))
+    return unknownLevel(String(level));
+  const isPartition = Number.isInteger(partition) && Number(partition) >= 0 && Number(partition) < PARTITION_COUNT;
+  return partition === undefined || isPartition ? null : `a partition is a whole number from 0 to ${PARTITION_COUNT - 1}`;
+}
+var LEVELS, QUORUM_FEATURE = 26, DEFAULT_REPLICAS = 3, REPLICAS_MAX = 9, PARTITION_COUNT = 64, QUORUM_LIMITS, NO_PARTITIONS = "only a quorum bucket has partitions; divide the scan by ranges of keys";
+var init_levels = __esm(() => {
+  LEVELS = ["quorum", "one", "local_quorum", "all"];
+  QUORUM_LIMITS = {
+    sweepBytesPerSecond: 16 * 1024 * 1024,
+    sweepIntervalMs: 3600000,
+    moveBytesPerSecond: 64 * 1024 * 1024,
+    hintBytes: 256 * 1024 * 1024
+  };
+});
+
+// src/core/text/units.ts
+function parseDuration(text) {
+  const match = /^(\d{1,15}(?:\.\d{1,6})?) ?(ms|s|m|h|d|w)?$/.exec(text.toLowerCase());
+  if (match === null)
+    return null;
+  const ms = Math.round(Number(match[1]) * UNIT_MS[match[2] ?? "ms"]);
+  return Number.isSafeInteger(ms) ? ms : null;
+}
+function parseByteSize(text) {
+  const match = /^(\d{1,16})\s*([a-z]*)$/i.exec(text);
+  const unit = BYTES_OF_SUFFIX[match?.[2]?.toLowerCase() ?? "none"];
+  if (match === null || unit === undefined)
+    return null;
+  const byteCount = Number(match[1]) * unit;
+  return Number.isSafeInteger(byteCount) ? byteCount : null;
+}
+var UNIT_MS, KIB = 1024, BYTES_OF_SUFFIX, TIMER_MS_MAX;
+var init_units = __esm(() => {
+  UNIT_MS = {
+    ms: 1,
+    s: 1000,
+    m: 60000,
+    h: 3600000,
+    d: 86400000,
+    w: 604800000
+  };
+  BYTES_OF_SUFFIX = {
+    "": 1,
+    kib: KIB,
+    mib: KIB * KIB,
+    gib: KIB * KIB * KIB,
+    tib: KIB * KIB * KIB * KIB
+  };
+  TIMER_MS_MAX = 2 ** 31 - 1;
+});
+
+// src/core/text/quantities.ts
+function scaled(value, scale) {
+  if (value === null || !Number.isFinite(value))
+    return UNKNOWN;
+  const [size, unit] = scale.findLast(([least]) => Math.abs(value) >= least * 0.9995) ?? scale[0];
+  const shown = value / size;
+  return `${Number(shown.toFixed(Math.abs(shown) >= 100 ? 0 : Math.abs(shown) >= 10 ? 1 : 2))}${unit}`;
+}
+function showBytes(byteCount) {
+  return scaled(byteCount, BYTES);
+}
+function showMs(ms) {
+  return ms === 0 ? "0 ms" : scaled(ms, TIMES);
+}
+function showRate(perSecond, unit = "ops") {
+  return perSecond === null ? UNKNOWN : `${scaled(perSecond, COUNTS)} ${unit}/s`;
+}
+function showCount(count, one, many = `${one}s`) {
+  return count === null ? UNKNOWN : `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
+}
+var UNKNOWN = "–", BYTES, COUNTS, TIMES;
+var init_quantities = __esm(() => {
+  BYTES = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"].map((unit, power) => [1024 ** power, ` ${unit}`]);
+  COUNTS = ["", "k", "M", "G"].map((unit, power) => [1000 ** power, unit]);
+  TIMES = [
+    [0.001, " µs"],
+    [1, " ms"],
+    [1000, " s"],
+    [60000, " min"],
+    [3600000, " h"],
+    [86400000, " d"]
+  ];
+});
+
+// src/core/bucket-settings.ts
+function limit(max, display) {
+  const parse = (text) => /^\d{1,15}$/.test(text) && Number(text) <= max ? Number(text) : null;
+  const syntax = `a whole number${max < COUNT_MAX ? ` up to ${max}` : ""}; 0 is no limit`;
+  return { form: "count", max, unset: 0, unsetText: "none", syntax, parse, show: Number, display };
+}
+function choice(words) {
+  return {
+    form: "text",
+    unset: words[0],
+    unsetText: words[0],
+    syntax: `${words.slice(0, -1).join(", ")} or ${words.at(-1)}`,
+    parse: (text) => words.find((word) => word === text.toLowerCase()) ?? null,
+    show: (value) => value,
+    display: String
+  };
+}
+function isLimit({ right }) {
+  return right === "cluster";
+}
+function whyFixed({ name }) {
+  const remedy = name === "placement" ? ", except by a move (BUCKET MOVE, buckets.move)" : "";
+  return `${name} cannot be changed after the bucket is created${remedy}`;
+}
+function parseSettings(given) {
+  const settings = {};
+  for (const [name, text] of Object.entries(given)) {
+    if (text === undefined)
+      continue;
+    const row = BUCKET_SETTINGS.find((known) => known.name === name);
+    if (row === undefined)
+      return `this build has no bucket setting ${JSON.stringify(name)}`;
+    const value = typeof text === "object" ? null : row.type.parse(String(text));
+    if (value === null)
+      return `${name} is ${row.type.syntax}`;
+    settings[row.field] = value;
+  }
+  return settings;
+}
+function settingsWhere(settings, test) {
+  const kept = BUCKET_SETTINGS.filter((row) => settings[row.field] !== undefined && test(row, settings[row.field]));
+  return Object.fromEntries(kept.map(({ field }) => [field, settings[field]]));
+}
+function isSet({ type }, value) {
+  return value !== type.unset;
+}
+function showSettings(settings, key) {
+  const present = BUCKET_SETTINGS.filter(({ field }) => settings[field] !== undefined);
+  return Object.fromEntries(present.map((row) => [row[key], row.type.show(settings[row.field])]));
+}
+function settingTexts(settings) {
+  return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
+}
+var HISTORY_FEATURE = 11, PLACEMENT_FEATURE = 22, INTEGRITY_FEATURE = 24, CACHE_FEATURE = 80, QUEUES_FEATURE = 160, GROUP_FEATURE = 221, DEFAULT_BATCH = 1000, DAY_MS = 86400000, RETENTION_MS_MAX, COUNT_MAX, BYTE_LIMIT, RETENTION, DURABILITY, BATCH, REPLICAS, LEVEL, MAXMEMORY_POLICY, SWITCH, GROUP, TABLE, BUCKET_SETTINGS, CHANGEABLE_SETTINGS, UNSET, CACHE_FIELDS, ORDERED_FIELDS;
+var init_bucket_settings = __esm(() => {
+  init_bucket_kinds();
+  init_levels();
+  init_units();
+  init_quantities();
+  RETENTION_MS_MAX = 36500 * DAY_MS;
+  COUNT_MAX = 10 ** 15 - 1;
+  BYTE_LIMIT = {
+    ...limit(COUNT_MAX, showBytes),
+    form: "size",
+    syntax: "a size like 4096 or 100MiB; 0 is no limit",
+    parse: parseByteSize
+  };
+  RETENTION = {
+    form: "duration",
+    unset: 0,
+    unsetText: "off",
+    syntax: "a duration such as 90s, 15m, 12h or 7d, at most 36500d; 0 turns it off",
+    parse(text) {
+      if (/^(on|true|yes)$/i.test(text))
+        return DAY_MS;
+      const ms = /^(off|false|no)$/i.test(text) ? 0 : parseDuration(text);
+      return ms === null || ms > RETENTION_MS_MAX ? null : ms;
+    },
+    show: Number,
+    display: showMs
+  };
+  DURABILITY = {
+    form: "text",
+    unset: -1,
+    unsetText: "as the node has it",
+    syntax: "sync, os or interval:<milliseconds up to 60000>",
+    parse: (text) => parseDurability(text.toLowerCase()),
+    show: durabilityText,
+    display: String
+  };
+  BATCH = {
+    ...limit(1e6, (count) => showCount(count, "record")),
+    syntax: `a whole number up to 1000000; 0 is the default, ${DEFAULT_BATCH}`
+  };
+  REPLICAS = {
+    ...limit(REPLICAS_MAX, String),
+    unsetText: String(DEFAULT_REPLICAS),
+    syntax: `a whole number up to ${REPLICAS_MAX}; 0 is the default, ${DEFAULT_REPLICAS}`
+  };
+  LEVEL = { ...choice(LEVELS), parse: parseLevel };
+  MAXMEMORY_POLICY = choice([
+    "noeviction",
+    "allkeys-lru",
+    "allkeys-lfu",
+    "allkeys-random",
+    "volatile-lru",
+    "volatile-lfu",
+    "volatile-random",
+    "volatile-ttl"
+  ]);
+  SWITCH = {
+    ...choice(["off", "on"]),
+    parse: (text) => /^(on|true|yes)$/i.test(text) ? "on" : /^(off|false|no)$/i.test(text) ? "off" : null
+  };
+  GROUP = {
+    form: "text",
+    unset: "",
+    unsetText: "none",
+    syntax: "a name of up to 64 ASCII letters, digits, hyphens and underscores",
+    parse: (text) => /^[\w-]{0,64}$/.test(text) ? text : null,
+    show: String,
+    display: String
+  };
+  TABLE = [
+    {
+      field: "durability",
+      name: "durability",
+      word: "durability",
+      label: "Durability",
+      description: "When a write is acknowledged.",
+      type: DURABILITY,
+      right: "admin",
+      feature: null,
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "quotaBytes",
+      name: "quotaBytes",
+      word: "quota",
+      label: "Size limit",
+      description: "The bytes of all keys and values.",
+      type: BYTE_LIMIT,
+      right: "cluster",
+      feature: null,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "quotaKeys",
+      name: "quotaKeys",
+      word: "keys",
+      label: "Key limit",
+      description: "The number of keys.",
+      type: limit(COUNT_MAX, (count) => showCount(count, "key")),
+      right: "cluster",
+      feature: null,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "rate",
+      name: "rate",
+      word: "rate",
+      label: "Rate limit",
+      description: "Requests a second of clients without a login. Without a limit the node's setting applies.",
+      type: limit(1e7, showRate),
+      right: "cluster",
+      feature: null,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "historyMs",
+      name: "history",
+      word: "history",
+      label: "History",
+      description: "How long replaced and deleted values stay readable.",
+      type: RETENTION,
+      right: "admin",
+      feature: HISTORY_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: true
+    },
+    {
+      field: "changesMs",
+      name: "changes",
+      word: "changes",
+      label: "Changes",
+      description: "How long changes are kept for watches.",
+      type: RETENTION,
+      right: "admin",
+      feature: HISTORY_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: true
+    },
+    {
+      field: "placement",
+      name: "placement",
+      word: "placement",
+      label: "Placement",
+      description: "Whether the keys are spread over all shards, or lie in a single one.",
+      type: choice(["spread", "single"]),
+      right: "admin",
+      feature: PLACEMENT_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "integrity",
+      name: "integrity",
+      word: "integrity",
+      label: "Integrity",
+      description: "A ledger only takes new keys and chains their hashes. A state keeps a Merkle root of its keys.",
+      type: choice(["none", "ledger", "state"]),
+      right: "admin",
+      feature: INTEGRITY_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: true
+    },
+    {
+      field: "batch",
+      name: "batch",
+      word: "batch",
+      label: "Batch",
+      description: "The number of records in each block of a ledger.",
+      type: BATCH,
+      right: "admin",
+      feature: INTEGRITY_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: true
+    },
+    {
+      field: "consistency",
+      name: "consistency",
+      word: "consistency",
+      label: "Consistency",
+      description: "Raft gives all writes one order. A quorum bucket takes writes on any node, also without a majority.",
+      type: choice(["raft", "quorum"]),
+      right: "admin",
+      feature: QUORUM_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "replicas",
+      name: "replicas",
+      word: "replicas",
+      label: "Replicas",
+      description: "The number of nodes that store each key of a quorum bucket.",
+      type: REPLICAS,
+      right: "admin",
+      feature: QUORUM_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "readLevel",
+      name: "readLevel",
+      word: "read",
+      label: "Read level",
+      description: "How many replicas of a quorum bucket answer a read that names no level.",
+      type: LEVEL,
+      right: "admin",
+      feature: QUORUM_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "writeLevel",
+      name: "writeLevel",
+      word: "write",
+      label: "Write level",
+      description: "How many replicas of a quorum bucket confirm a write that names no level.",
+      type: LEVEL,
+      right: "admin",
+      feature: QUORUM_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "evict",
+      name: "evict",
+      word: "evict",
+      label: "Eviction",
+      description: "Which keys make room when the quota is reached: none, any (lru), or those with an expiry.",
+      type: choice(["none", "lru", "expiring"]),
+      right: "admin",
+      feature: CACHE_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "defaultTtlMs",
+      name: "defaultTtl",
+      word: "ttl",
+      label: "Default expiry",
+      description: "The time to live of each put and each new key that names no expiry.",
+      type: RETENTION,
+      right: "admin",
+      feature: CACHE_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: true
+    },
+    {
+      field: "maxmemory",
+      name: "maxmemory",
+      word: "maxmemory",
+      label: "Redis's maxmemory",
+      description: "The size limit that CONFIG SET has set. It holds in addition to the quota.",
+      type: BYTE_LIMIT,
+      right: "admin",
+      feature: CACHE_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "maxmemoryPolicy",
+      name: "maxmemoryPolicy",
+      word: "maxmemory-policy",
+      label: "Redis's maxmemory-policy",
+      description: "The policy that CONFIG SET has set. It evicts keys only under maxmemory.",
+      type: MAXMEMORY_POLICY,
+      right: "admin",
+      feature: CACHE_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "queues",
+      name: "queues",
+      word: "queues",
+      label: "Queues",
+      description: "Whether the bucket holds the job queues of the typed client. It then lies in a single shard.",
+      type: SWITCH,
+      right: "admin",
+      feature: QUEUES_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "group",
+      name: "group",
+      word: "group",
+      label: "Group",
+      description: "A new bucket with a group lies in a single shard: that of the group's oldest bucket.",
+      type: GROUP,
+      right: "admin",
+      feature: GROUP_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: false
+    }
+  ];
+  BUCKET_SETTINGS = TABLE;
+  CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => isChangeable);
+  UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset]));
+  CACHE_FIELDS = ["evict", "defaultTtlMs", "maxmemory", "maxmemoryPolicy"];
+  ORDERED_FIELDS = [
+    "quotaBytes",
+    "quotaKeys",
+    "historyMs",
+    "changesMs",
+    "placement",
+    "integrity",
+    "queues",
+    "group",
+    ...CACHE_FIELDS
+  ];
+});
+
+// src/client/known-options.ts
+function checkOptions(of, options) {
+  if (typeof options !== "object" || options === null) {
+    throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
+  }
+  const known = OPTIONS[of];
+  for (const name in options) {
+    if (Object.hasOwn(known, name) || of === "buckets.create" && isHarmlessPlace(options, name))
+      continue;
+    if (name === "verify")
+      refuseVerify(options);
+    else if (STRICT.has(of))
+      throw new InvalidArgumentError(`${of} has no option '${name}'; it has ${Object.keys(known).join(", ")}`);
+    else
+      warnOfUnknown(of, name);
+  }
+}
+function isHarmlessPlace(options, name) {
+  const isDescription = "width" in options && "slots" in options;
+  return PLACE_FIELDS.has(name) && (isDescription || Reflect.get(options, name) === undefined);
+}
+function mergedOptions(first, second) {
+  if (typeof second !== "object" || second === null)
+    return first;
+  return { ...first, ...Object.fromEntries(Object.entries(second).filter(([, value]) => value !== undefined)) };
+}
+function refuseVerify(options) {
+  if (options?.verify)
+    throw new InvalidArgumentError("only get, getMany, root and prove take the option verify");
+}
+function warnIfUndefined(condition) {
+  if (condition.ifVersion === undefined && "ifVersion" in condition) {
+    warnOnce("ifVersion", "EnvelopeDB writes without a condition when ifVersion is undefined; for a key that must be absent write `ifVersion: seen?.version ?? null`");
+  }
+  if (condition.ifValue === undefined && "ifValue" in condition) {
+    warnOnce("ifValue", "EnvelopeDB writes without a condition when ifValue is undefined; for a key that must be absent write `ifAbsent: true`");
+  }
+}
+function warnOfUnknown(of, name) {
+  const fixed = of === "buckets.alter" ? BUCKET_SETTINGS.find((row) => row.name === name) : undefined;
+  let hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS[of]).join(", ")}` : whyFixed(fixed);
+  if (of === "the target of a watch")
+    hint = "the options of a watch are its second argument";
+  if (of === "buckets.create" && PLACE_FIELDS.has(name))
+    hint = "the cluster chooses the place of a new bucket, and buckets.move changes it";
+  warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; ${hint}`);
+}
+function warnOnce(subject, text) {
+  if (warned.has(subject) || warned.size >= WARNINGS_MAX)
+    return;
+  warned.add(subject);
+  warn(text);
+}
+function warn(text) {
+  if (typeof globalThis.process?.emitWarning === "function")
+    globalThis.process.emitWarning(text);
+  else
+    console.warn(text);
+}
+var CALL, KEY, CONDITION, LIFETIME, EXPIRY, READ, PUT, RANGE, SCAN, COUNT, FIND_OPTIONS, namesOf = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [
+  [name, true],
+  [field, true]
+])), JOB, TLS, CONNECT, OPTIONS, WARNINGS_MAX = 100, warned, PLACE_FIELDS, STRICT;
+var init_known_options = __esm(() => {
+  init_bucket_settings();
+  init_errors2();
+  CALL = { timeoutMs: true, signal: true, traceparent: true };
+  KEY = { ...CALL, level: true };
+  CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
+  LIFETIME = { ttlMs: true, expiresAt: true };
+  EXPIRY = { ...LIFETIME, keepTtl: true };
+  READ = { ...KEY, read: true };
+  PUT = { ...KEY, ...CONDITION, ...EXPIRY };
+  RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
+  SCAN = { ...KEY, ...RANGE, versions: true, partition: true };
+  COUNT = { ...KEY, prefix: true, start: true, end: true };
+  FIND_OPTIONS = {
+    ...CALL,
+    where: true,
+    prefix: true,
+    index: true,
+    keysOnly: true,
+    orderBy: true,
+    reverse: true,
+    includeMissing: true,
+    limit: true,
+    offset: true,
+    after: true,
+    scan: true
+  };
+  JOB = { id: true, delayMs: true, at: true };
+  TLS = { ca: true, cert: true, key: true, serverName: true };
+  CONNECT = {
+    nodes: true,
+    user: true,
+    password: true,
+    token: true,
+    tls: true,
+    clientName: true,
+    timeoutMs: true,
+    connectTimeoutMs: true,
+    silenceMs: true,
+    connectionsPerNode: true,
+    compress: true,
+    read: true,
+    exactlyOnce: true,
+    sessionTtlMs: true,
+    pendingMax: true,
+    pendingBytesMax: true,
+    waitingMax: true,
+    trust: true,
+    heads: true
+  };
+  OPTIONS = {
+    call: CALL,
+    key: KEY,
+    read: READ,
+    get: { ...READ, verify: true },
+    prove: { ...CALL, verify: true },
+    ledger: { ...CALL, from: true, limit: true, follow: true },
+    put: PUT,
+    update: { ...KEY, ...EXPIRY },
+    increment: { ...KEY, ...LIFETIME },
+    "the time of expire": LIFETIME,
+    delete: { ...KEY, ...CONDITION },
+    scan: SCAN,
+    scanPage: { ...KEY, ...RANGE, partition: true, after: true },
+    count: COUNT,
+    clear: COUNT,
+    changes: {
+      ...CALL,
+      prefix: true,
+      start: true,
+      end: true,
+      reverse: true,
+      limit: true
+    },
+    versions: { ...CALL, limit: true, before: true },
+    scanSync: RANGE,
+    pop: { waitMs: true, signal: true },
+    watch: { ...CALL, since: true, previous: true },
+    "the target of a watch": { prefix: true },
+    publish: { ...CALL, bucket: true, codec: true },
+    subscribe: { ...CALL, bucket: true, codec: true, onMissed: true, onInvalid: true },
+    migrate: { ...CALL, where: true, prefix: true, after: true, onProgress: true },
+    "schemas.check": { ...CALL, version: true, schema: true },
+    "batch.put": { ...CONDITION, ...EXPIRY },
+    "batch.increment": LIFETIME,
+    "batch.delete": CONDITION,
+    "batch.check": CONDITION,
+    lock: { bucket: true, shared: true },
+    commit: { ...KEY, atomic: true },
+    bucket: { codec: true, schema: true, read: true, level: true, keys: true },
+    "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
+    "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
+    "buckets.drop": { ...CALL, force: true, confirmed: true },
+    grow: { ...CALL, forgetPast: true, onProgress: true },
+    "growth.plan": { ...CALL, forgetPast: true },
+    backup: {
+      buckets: true,
+      full: true,
+      signal: true,
+      onProgress: true,
+      s3Endpoint: true,
+      s3Region: true,
+      encryptionKey: true
+    },
+    queue: {
+      bucket: true,
+      codec: true,
+      schema: true,
+      attempts: true,
+      backoffMs: true,
+      leaseMs: true,
+      timeLimitMs: true
+    },
+    "queue.add": { ...CALL, ...JOB },
+    "queue.add in a transaction": JOB,
+    "queue.list": { ...CALL, limit: true },
+    "queue.work": { concurrency: true, onError: true },
+    "queue.schedule": { ...CALL, cron: true, timeZone: true, everyMs: true },
+    "a call on a queue": CALL,
+    "worker.close": { timeoutMs: true },
+    connect: CONNECT,
+    tls: TLS
+  };
+  warned = new Set;
+  PLACE_FIELDS = new Set(["shard", "width", "slots"]);
+  STRICT = new Set([
+    "count",
+    "clear",
+    "the time of expire",
+    "batch.increment",
+    "scanPage",
+    "publish",
+    "subscribe",
+    "migrate",
+    "grow",
+    "growth.plan",
+    "queue",
+    "queue.add",
+    "queue.add in a transaction",
+    "queue.list",
+    "queue.work",
+    "queue.schedule",
+    "a call on a queue"
+  ]);
+});
+
+// src/client/lost-values.ts
+function checkForJson(value) {
+  const loss = findLoss(value, JSON_ENCODING);
+  if (loss === null)
+    return;
+  const isKept = findLoss(value, EXACT_STRUCTURED_ENCODING) === null;
+  throw new InvalidArgumentError(`JSON would lose ${loss}${isKept ? "; the codec `structured` keeps more" : ""}`);
+}
+function checkForStructured(value) {
+  const loss = findLoss(value, STRUCTURED_ENCODING);
+  if (loss !== null)
+    throw new InvalidArgumentError(`the codec structured cannot hold ${loss}`);
+}
+function findLoss(value, encoding) {
+  above.length = 0;
+  const found = searched(value, encoding);
+  if (found === null)
+    return null;
+  return `${found.what} at $${found.path}${isThenable(value) ? "; await it first" : ""}`;
+}
+function searched(value, encoding) {
   if (typeof value === "string" || typeof value === "boolean" || value === null)
     return null;
   if (typeof value !== "object")
-    return lost(loss(value));
-  const isArray = Array.isArray(value);
-  if (!isArray && Object.getPrototypeOf(value) !== Object.prototype) {
-    const what = loss(value);
-    if (what !== null || "toJSON" in value)
+    return lost(encoding.refusal(value));
+  let items = Array.isArray(value) ? value : null;
+  if (Object.getPrototypeOf(value) !== (items === null ? Object.prototype : Array.prototype)) {
+    const parts = encoding.partsOf(value);
+    const what = encoding.refusal(value) ?? (parts === null ? refusalOfFields(value, encoding) : null);
+    if (what !== null)
       return lost(what);
+    items = parts ?? items;
   }
   if (above.includes(value))
     return lost("a value that contains itself");
   above.push(value);
-  const found = isArray ? searchedItems(value, loss) : searchedFields(value, loss);
+  const found = items === null ? searchedFields(value, encoding) : searchedItems(items, encoding);
   above.pop();
   return found;
 }
-function searchedItems(items, loss) {
+function searchedItems(items, encoding) {
   for (let i = 0;i < items.length; i++) {
-    const found = searched(items[i], loss);
+    const found = searched(items[i], encoding);
     if (found !== null)
       return { what: found.what, path: `[${i}]${found.path}` };
   }
   return null;
 }
-function searchedFields(fields, loss) {
+function searchedFields(fields, encoding) {
   for (const name of Object.keys(fields)) {
-    const found = searched(fields[name], loss);
+    const found = searched(fields[name], encoding);
     if (found !== null)
       return { what: found.what, path: `${stepOf(name)}${found.path}` };
   }
   return null;
+}
+function refusalOfCode(value) {
+  return typeof value === "function" || typeof value === "symbol" ? `a ${typeof value}` : null;
+}
+function refusalOfFields(value, encoding) {
+  const isHidden = hasHiddenContent(value);
+  if (!isHidden && typeof value.toJSON !== "function")
+    return null;
+  const problem = `the ${isHidden ? "content" : "toJSON"} of ${classOf(value)}`;
+  return isHidden && above.length === 0 || encoding.isRefused(problem) ? problem : null;
+}
+function warningOf(codec) {
+  return (problem) => {
+    const text = `EnvelopeDB: the codec ${codec} ignores ${problem}, and stores only its enumerable fields; convert it to plain data first`;
+    warnOnce(text, text);
+    return false;
+  };
+}
+function hasHiddenContent(value) {
+  if (isThenable(value))
+    return true;
+  if (value instanceof Error)
+    return !Object.prototype.propertyIsEnumerable.call(value, "message");
+  if (!(Symbol.toStringTag in value))
+    return !isPlain(value) && !Array.isArray(value);
+  for (let base = Object.getPrototypeOf(value);base !== null; base = Object.getPrototypeOf(base)) {
+    const tag = Object.getOwnPropertyDescriptor(base, Symbol.toStringTag);
+    if (tag?.writable === false && tag.configurable === true)
+      return !TAGS_WITHOUT_HIDDEN_CONTENT.includes(tag.value);
+  }
+  return false;
+}
+function isThenable(value) {
+  return typeof value === "object" && value !== null && "then" in value && typeof value.then === "function";
+}
+function classOf(value) {
+  const name = value.constructor?.name || Object.prototype.toString.call(value).slice("[object ".length, -1);
+  return `${/^[AEIO]/.test(name) ? "an" : "a"} ${name}`;
 }
 function lost(what) {
   return what === null ? null : { what, path: "" };
@@ -531,8 +1347,38 @@ function strippedField(stored, output, met = new Set) {
 function isPlain(value) {
   return Object.prototype.toString.call(value) === "[object Object]";
 }
-var above;
+var NO_PARTS, WRAPPERS, TAGS_WITHOUT_HIDDEN_CONTENT, JSON_ENCODING, STRUCTURED_ENCODING, EXACT_STRUCTURED_ENCODING, above;
 var init_lost_values = __esm(() => {
+  init_errors2();
+  init_known_options();
+  NO_PARTS = [];
+  WRAPPERS = [Number, String, Boolean];
+  TAGS_WITHOUT_HIDDEN_CONTENT = ["EventTarget", "Dirent", "Stats", "BigIntStats", "StatFs", "BigIntStatFs"];
+  JSON_ENCODING = {
+    refusal: (value) => {
+      if (typeof value === "number")
+        return Number.isFinite(value) ? null : String(value);
+      if (value instanceof Map || value instanceof Set)
+        return classOf(value);
+      return ArrayBuffer.isView(value) || value instanceof ArrayBuffer ? "bytes" : refusalOfCode(value);
+    },
+    partsOf: (value) => ("toJSON" in value) || WRAPPERS.some((wrapper) => value instanceof wrapper) ? NO_PARTS : null,
+    isRefused: warningOf("json")
+  };
+  STRUCTURED_ENCODING = {
+    refusal: refusalOfCode,
+    partsOf: (value) => {
+      if (value instanceof Map || value instanceof Set)
+        return [...value];
+      return value instanceof Date || ArrayBuffer.isView(value) ? NO_PARTS : null;
+    },
+    isRefused: warningOf("structured")
+  };
+  EXACT_STRUCTURED_ENCODING = {
+    refusal: (value) => ArrayBuffer.isView(value) && !(value instanceof Uint8Array) ? "a view" : refusalOfCode(value),
+    partsOf: STRUCTURED_ENCODING.partsOf,
+    isRefused: () => true
+  };
   above = [];
 });
 
@@ -580,24 +1426,11 @@ function decodeText(stored) {
   }
 }
 function encodeJson(value) {
-  const lost = findLoss(value, jsonLoss);
-  if (lost !== null)
-    throw new InvalidArgumentError(`JSON would lose ${lost}; the codec \`structured\` keeps more`);
+  checkForJson(value);
   const written = toJson(value);
   if (written === undefined)
     throw new InvalidArgumentError(`JSON has no ${typeof value}`);
   return utf8(written);
-}
-function jsonLoss(value) {
-  if (typeof value === "number")
-    return Number.isFinite(value) ? null : String(value);
-  if (typeof value === "function" || typeof value === "symbol")
-    return `a ${typeof value}`;
-  if (typeof value !== "object" || value === null)
-    return null;
-  if (value instanceof Map || value instanceof Set)
-    return `a ${value.constructor.name}`;
-  return ArrayBuffer.isView(value) || value instanceof ArrayBuffer ? "bytes" : null;
 }
 function toJson(value) {
   try {
@@ -712,43 +1545,17 @@ function withCopiedFields(value, copy, known) {
 }
 var NARROWING_OPTIONS;
 var init_captured = __esm(() => {
-  NARROWING_OPTIONS = ["where", "prefix", "start", "end", "after", "ifAbsent", "ifPresent", "ifVersion", "ifValue"];
-});
-
-// src/core/text/units.ts
-function parseDuration(text) {
-  const match = /^(\d{1,15}(?:\.\d{1,6})?) ?(ms|s|m|h|d|w)?$/.exec(text.toLowerCase());
-  if (match === null)
-    return null;
-  const ms = Math.round(Number(match[1]) * UNIT_MS[match[2] ?? "ms"]);
-  return Number.isSafeInteger(ms) ? ms : null;
-}
-function parseByteSize(text) {
-  const match = /^(\d{1,16})\s*([a-z]*)$/i.exec(text);
-  const unit = BYTES_OF_SUFFIX[match?.[2]?.toLowerCase() ?? "none"];
-  if (match === null || unit === undefined)
-    return null;
-  const byteCount = Number(match[1]) * unit;
-  return Number.isSafeInteger(byteCount) ? byteCount : null;
-}
-var UNIT_MS, KIB = 1024, BYTES_OF_SUFFIX, TIMER_MS_MAX;
-var init_units = __esm(() => {
-  UNIT_MS = {
-    ms: 1,
-    s: 1000,
-    m: 60000,
-    h: 3600000,
-    d: 86400000,
-    w: 604800000
-  };
-  BYTES_OF_SUFFIX = {
-    "": 1,
-    kib: KIB,
-    mib: KIB * KIB,
-    gib: KIB * KIB * KIB,
-    tib: KIB * KIB * KIB * KIB
-  };
-  TIMER_MS_MAX = 2 ** 31 - 1;
+  NARROWING_OPTIONS = [
+    "where",
+    "prefix",
+    "start",
+    "end",
+    "after",
+    "ifAbsent",
+    "ifPresent",
+    "ifVersion",
+    "ifValue"
+  ];
 });
 
 // src/proofs/note-format.ts
@@ -1091,700 +1898,15 @@ function quotedKey(key) {
   const tuple = shownTuple(key);
   return tuple === null ? JSON.stringify(cut(LENIENT.decode(key))) : cut(tuple);
 }
-var SHOWN_BYTES_MAX, INDENTED_LENGTH_MAX, QUOTED_LENGTH_MAX = 100, STRICT, LENIENT;
+var SHOWN_BYTES_MAX, INDENTED_LENGTH_MAX, QUOTED_LENGTH_MAX = 100, STRICT2, LENIENT;
 var init_shown_bytes = __esm(() => {
   init_exact_json();
   init_tuple_format();
   init_visible_text();
   SHOWN_BYTES_MAX = 64 * 1024;
   INDENTED_LENGTH_MAX = 4 * SHOWN_BYTES_MAX;
-  STRICT = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+  STRICT2 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   LENIENT = new TextDecoder("utf-8", { ignoreBOM: true });
-});
-
-// src/core/bucket-kinds.ts
-function isQuorum(settings) {
-  return settings?.consistency === "quorum";
-}
-function isLedger(settings) {
-  return settings?.integrity === "ledger";
-}
-function isState(settings) {
-  return settings?.integrity === "state";
-}
-function isForQueues(settings) {
-  return settings.queues === "on";
-}
-function kindOf(settings) {
-  if (isQuorum(settings))
-    return "quorum";
-  if (isLedger(settings))
-    return "ledger";
-  if (isState(settings))
-    return "state";
-  if (isForQueues(settings))
-    return "queues";
-  return settings.placement === "single" ? "single" : "plain";
-}
-function supports(settings, capability) {
-  const row = CAPABILITIES[capability];
-  return !row.refusedBy.includes(kindOf(settings));
-}
-var RAFT_BUCKET = "a bucket with the consistency raft", orRaft = (other) => `${other}, or ${RAFT_BUCKET}`, CAPABILITIES;
-var init_bucket_kinds = __esm(() => {
-  CAPABILITIES = {
-    computedWrites: {
-      refusedBy: ["quorum"],
-      what: "a write that depends on the old value",
-      instead: orRaft("GET, SET and DEL if a concurrent write may be lost")
-    },
-    transactions: { refusedBy: ["quorum"], what: "a transaction", instead: orRaft("single commands or a pipeline") },
-    scripts: { refusedBy: ["quorum"], what: "a script", instead: orRaft("single commands") },
-    past: { refusedBy: ["quorum"], what: "a snapshot or history", instead: orRaft("GET and scans of the present") },
-    watches: { refusedBy: ["quorum"], what: "a watch of changes", instead: orRaft("scans") },
-    notifications: { refusedBy: ["quorum"], what: "a keyspace notification", instead: orRaft("PUBLISH after each write") },
-    tracking: { refusedBy: ["quorum"], what: "CLIENT TRACKING", instead: orRaft("a connection without a cache") },
-    indexes: { refusedBy: ["quorum", "queues"], what: "an index, a query or a vector search" },
-    schemas: { refusedBy: ["quorum", "queues"], what: "a schema" },
-    orderedSettings: { refusedBy: ["quorum"], what: "the setting" },
-    syncReads: { refusedBy: ["quorum"], what: "getSync or scanSync", instead: "get and scan" },
-    collections: {
-      refusedBy: ["quorum", "ledger", "state"],
-      what: "a collection",
-      because: "holds only strings",
-      instead: orRaft("strings only")
-    },
-    caching: { refusedBy: ["quorum", "ledger", "queues"], what: "eviction or a default expiry", because: "keeps its records" },
-    spreading: { refusedBy: ["queues"], what: "spreading over shards" },
-    removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
-    proofs: {
-      refusedBy: ["plain", "single", "quorum", "queues"],
-      what: "a root, a proof or a ledger (ROOT, PROVE, LEDGER)",
-      because: "keeps no hashes for proofs: it was not created with INTEGRITY ledger or state",
-      instead: "a bucket with the setting integrity"
-    }
-  };
-});
-
-// src/core/durability.ts
-function durabilityLevel(durability) {
-  if (durability === SYNC)
-    return "sync";
-  return durability === OS_DECIDES ? "os" : "interval";
-}
-function durabilityText(durability) {
-  const level = durabilityLevel(durability);
-  return level === "interval" ? `interval:${durability}` : level;
-}
-function parseDurability(text) {
-  if (text === "sync")
-    return SYNC;
-  if (text === "os")
-    return OS_DECIDES;
-  const digits = /^interval:([1-9][0-9]{0,4})$/.exec(text)?.[1];
-  const ms = Number(digits ?? Number.NaN);
-  return ms <= INTERVAL_MS_MAX ? ms : null;
-}
-var SYNC = 0, OS_DECIDES = 65535, INTERVAL_MS_MAX = 60000;
-
-// src/core/levels.ts
-function parseLevel(text) {
-  const word = text.toLowerCase().replace("-", "_");
-  return LEVELS.find((level) => level === word) ?? null;
-}
-function unknownLevel(text) {
-  return `unknown level ${JSON.stringify(text.slice(0, 32))}; a level is one, quorum, local_quorum or all`;
-}
-function levelProblem({
-  level,
-  partition
-}) {
-  if (level !== undefined && (typeof level !== "string" || parseLevel(level) === null))
-    return unknownLevel(String(level));
-  const isPartition = Number.isInteger(partition) && Number(partition) >= 0 && Number(partition) < PARTITION_COUNT;
-  return partition === undefined || isPartition ? null : `a partition is a whole number from 0 to ${PARTITION_COUNT - 1}`;
-}
-var LEVELS, QUORUM_FEATURE = 26, DEFAULT_REPLICAS = 3, REPLICAS_MAX = 9, PARTITION_COUNT = 64, QUORUM_LIMITS, NO_PARTITIONS = "only a quorum bucket has partitions; divide the scan by ranges of keys";
-var init_levels = __esm(() => {
-  LEVELS = ["quorum", "one", "local_quorum", "all"];
-  QUORUM_LIMITS = {
-    sweepBytesPerSecond: 16 * 1024 * 1024,
-    sweepIntervalMs: 3600000,
-    moveBytesPerSecond: 64 * 1024 * 1024,
-    hintBytes: 256 * 1024 * 1024
-  };
-});
-
-// src/core/text/quantities.ts
-function scaled(value, scale) {
-  if (value === null || !Number.isFinite(value))
-    return UNKNOWN;
-  const [size, unit] = scale.findLast(([least]) => Math.abs(value) >= least * 0.9995) ?? scale[0];
-  const shown = value / size;
-  return `${Number(shown.toFixed(Math.abs(shown) >= 100 ? 0 : Math.abs(shown) >= 10 ? 1 : 2))}${unit}`;
-}
-function showBytes(byteCount) {
-  return scaled(byteCount, BYTES);
-}
-function showMs(ms) {
-  return ms === 0 ? "0 ms" : scaled(ms, TIMES);
-}
-function showRate(perSecond, unit = "ops") {
-  return perSecond === null ? UNKNOWN : `${scaled(perSecond, COUNTS)} ${unit}/s`;
-}
-function showCount(count, one, many = `${one}s`) {
-  return count === null ? UNKNOWN : `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
-}
-var UNKNOWN = "–", BYTES, COUNTS, TIMES;
-var init_quantities = __esm(() => {
-  BYTES = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"].map((unit, power) => [1024 ** power, ` ${unit}`]);
-  COUNTS = ["", "k", "M", "G"].map((unit, power) => [1000 ** power, unit]);
-  TIMES = [
-    [0.001, " µs"],
-    [1, " ms"],
-    [1000, " s"],
-    [60000, " min"],
-    [3600000, " h"],
-    [86400000, " d"]
-  ];
-});
-
-// src/core/bucket-settings.ts
-function limit(max, display) {
-  const parse = (text) => /^\d{1,15}$/.test(text) && Number(text) <= max ? Number(text) : null;
-  const syntax = `a whole number${max < COUNT_MAX ? ` up to ${max}` : ""}; 0 is no limit`;
-  return { form: "count", max, unset: 0, unsetText: "none", syntax, parse, show: Number, display };
-}
-function choice(words) {
-  return {
-    form: "text",
-    unset: words[0],
-    unsetText: words[0],
-    syntax: `${words.slice(0, -1).join(", ")} or ${words.at(-1)}`,
-    parse: (text) => words.find((word) => word === text.toLowerCase()) ?? null,
-    show: (value) => value,
-    display: String
-  };
-}
-function isLimit({ right }) {
-  return right === "cluster";
-}
-function whyFixed({ name }) {
-  const remedy = name === "placement" ? ", except by a move (BUCKET MOVE, buckets.move)" : "";
-  return `${name} cannot be changed after the bucket is created${remedy}`;
-}
-function parseSettings(given) {
-  const settings = {};
-  for (const [name, text] of Object.entries(given)) {
-    if (text === undefined)
-      continue;
-    const row = BUCKET_SETTINGS.find((known) => known.name === name);
-    if (row === undefined)
-      return `this build has no bucket setting ${JSON.stringify(name)}`;
-    const value = typeof text === "object" ? null : row.type.parse(String(text));
-    if (value === null)
-      return `${name} is ${row.type.syntax}`;
-    settings[row.field] = value;
-  }
-  return settings;
-}
-function settingsWhere(settings, test) {
-  const kept = BUCKET_SETTINGS.filter((row) => settings[row.field] !== undefined && test(row, settings[row.field]));
-  return Object.fromEntries(kept.map(({ field }) => [field, settings[field]]));
-}
-function isSet({ type }, value) {
-  return value !== type.unset;
-}
-function showSettings(settings, key) {
-  const present = BUCKET_SETTINGS.filter(({ field }) => settings[field] !== undefined);
-  return Object.fromEntries(present.map((row) => [row[key], row.type.show(settings[row.field])]));
-}
-function settingTexts(settings) {
-  return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
-}
-var HISTORY_FEATURE = 11, PLACEMENT_FEATURE = 22, INTEGRITY_FEATURE = 24, CACHE_FEATURE = 80, QUEUES_FEATURE = 160, DEFAULT_BATCH = 1000, DAY_MS = 86400000, RETENTION_MS_MAX, COUNT_MAX, BYTE_LIMIT, RETENTION, DURABILITY, BATCH, REPLICAS, LEVEL, MAXMEMORY_POLICY, SWITCH, TABLE, BUCKET_SETTINGS, CHANGEABLE_SETTINGS, UNSET, CACHE_FIELDS, ORDERED_FIELDS;
-var init_bucket_settings = __esm(() => {
-  init_bucket_kinds();
-  init_levels();
-  init_units();
-  init_quantities();
-  RETENTION_MS_MAX = 36500 * DAY_MS;
-  COUNT_MAX = 10 ** 15 - 1;
-  BYTE_LIMIT = {
-    ...limit(COUNT_MAX, showBytes),
-    form: "size",
-    syntax: "a size like 4096 or 100MiB; 0 is no limit",
-    parse: parseByteSize
-  };
-  RETENTION = {
-    form: "duration",
-    unset: 0,
-    unsetText: "off",
-    syntax: "a duration such as 90s, 15m, 12h or 7d, at most 36500d; 0 turns it off",
-    parse(text) {
-      if (/^(on|true|yes)$/i.test(text))
-        return DAY_MS;
-      const ms = /^(off|false|no)$/i.test(text) ? 0 : parseDuration(text);
-      return ms === null || ms > RETENTION_MS_MAX ? null : ms;
-    },
-    show: Number,
-    display: showMs
-  };
-  DURABILITY = {
-    form: "text",
-    unset: -1,
-    unsetText: "as the node has it",
-    syntax: "sync, os or interval:<milliseconds up to 60000>",
-    parse: (text) => parseDurability(text.toLowerCase()),
-    show: durabilityText,
-    display: String
-  };
-  BATCH = {
-    ...limit(1e6, (count) => showCount(count, "record")),
-    syntax: `a whole number up to 1000000; 0 is the default, ${DEFAULT_BATCH}`
-  };
-  REPLICAS = {
-    ...limit(REPLICAS_MAX, String),
-    unsetText: String(DEFAULT_REPLICAS),
-    syntax: `a whole number up to ${REPLICAS_MAX}; 0 is the default, ${DEFAULT_REPLICAS}`
-  };
-  LEVEL = { ...choice(LEVELS), parse: parseLevel };
-  MAXMEMORY_POLICY = choice([
-    "noeviction",
-    "allkeys-lru",
-    "allkeys-lfu",
-    "allkeys-random",
-    "volatile-lru",
-    "volatile-lfu",
-    "volatile-random",
-    "volatile-ttl"
-  ]);
-  SWITCH = {
-    ...choice(["off", "on"]),
-    parse: (text) => /^(on|true|yes)$/i.test(text) ? "on" : /^(off|false|no)$/i.test(text) ? "off" : null
-  };
-  TABLE = [
-    {
-      field: "durability",
-      name: "durability",
-      word: "durability",
-      label: "Durability",
-      description: "When a write is acknowledged.",
-      type: DURABILITY,
-      right: "admin",
-      feature: null,
-      isChangeable: false,
-      isCopiedToShards: false
-    },
-    {
-      field: "quotaBytes",
-      name: "quotaBytes",
-      word: "quota",
-      label: "Size limit",
-      description: "The bytes of all keys and values.",
-      type: BYTE_LIMIT,
-      right: "cluster",
-      feature: null,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "quotaKeys",
-      name: "quotaKeys",
-      word: "keys",
-      label: "Key limit",
-      description: "The number of keys.",
-      type: limit(COUNT_MAX, (count) => showCount(count, "key")),
-      right: "cluster",
-      feature: null,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "rate",
-      name: "rate",
-      word: "rate",
-      label: "Rate limit",
-      description: "Requests a second of clients without a login. Without a limit the node's setting applies.",
-      type: limit(1e7, showRate),
-      right: "cluster",
-      feature: null,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "historyMs",
-      name: "history",
-      word: "history",
-      label: "History",
-      description: "How long replaced and deleted values stay readable.",
-      type: RETENTION,
-      right: "admin",
-      feature: HISTORY_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: true
-    },
-    {
-      field: "changesMs",
-      name: "changes",
-      word: "changes",
-      label: "Changes",
-      description: "How long changes are kept for watches.",
-      type: RETENTION,
-      right: "admin",
-      feature: HISTORY_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: true
-    },
-    {
-      field: "placement",
-      name: "placement",
-      word: "placement",
-      label: "Placement",
-      description: "Whether the keys are spread over all shards, or lie in a single one.",
-      type: choice(["spread", "single"]),
-      right: "admin",
-      feature: PLACEMENT_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: false
-    },
-    {
-      field: "integrity",
-      name: "integrity",
-      word: "integrity",
-      label: "Integrity",
-      description: "A ledger only takes new keys and chains their hashes. A state keeps a Merkle root of its keys.",
-      type: choice(["none", "ledger", "state"]),
-      right: "admin",
-      feature: INTEGRITY_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: true
-    },
-    {
-      field: "batch",
-      name: "batch",
-      word: "batch",
-      label: "Batch",
-      description: "The number of records in each block of a ledger.",
-      type: BATCH,
-      right: "admin",
-      feature: INTEGRITY_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: true
-    },
-    {
-      field: "consistency",
-      name: "consistency",
-      word: "consistency",
-      label: "Consistency",
-      description: "Raft gives all writes one order. A quorum bucket takes writes on any node, also without a majority.",
-      type: choice(["raft", "quorum"]),
-      right: "admin",
-      feature: QUORUM_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: false
-    },
-    {
-      field: "replicas",
-      name: "replicas",
-      word: "replicas",
-      label: "Replicas",
-      description: "The number of nodes that store each key of a quorum bucket.",
-      type: REPLICAS,
-      right: "admin",
-      feature: QUORUM_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: false
-    },
-    {
-      field: "readLevel",
-      name: "readLevel",
-      word: "read",
-      label: "Read level",
-      description: "How many replicas of a quorum bucket answer a read that names no level.",
-      type: LEVEL,
-      right: "admin",
-      feature: QUORUM_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "writeLevel",
-      name: "writeLevel",
-      word: "write",
-      label: "Write level",
-      description: "How many replicas of a quorum bucket confirm a write that names no level.",
-      type: LEVEL,
-      right: "admin",
-      feature: QUORUM_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "evict",
-      name: "evict",
-      word: "evict",
-      label: "Eviction",
-      description: "Which keys make room when the quota is reached: none, any (lru), or those with an expiry.",
-      type: choice(["none", "lru", "expiring"]),
-      right: "admin",
-      feature: CACHE_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "defaultTtlMs",
-      name: "defaultTtl",
-      word: "ttl",
-      label: "Default expiry",
-      description: "The time to live of each put and each new key that names no expiry.",
-      type: RETENTION,
-      right: "admin",
-      feature: CACHE_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: true
-    },
-    {
-      field: "maxmemory",
-      name: "maxmemory",
-      word: "maxmemory",
-      label: "Redis's maxmemory",
-      description: "The size limit that CONFIG SET has set. It holds in addition to the quota.",
-      type: BYTE_LIMIT,
-      right: "admin",
-      feature: CACHE_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "maxmemoryPolicy",
-      name: "maxmemoryPolicy",
-      word: "maxmemory-policy",
-      label: "Redis's maxmemory-policy",
-      description: "The policy that CONFIG SET has set. It evicts keys only under maxmemory.",
-      type: MAXMEMORY_POLICY,
-      right: "admin",
-      feature: CACHE_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "queues",
-      name: "queues",
-      word: "queues",
-      label: "Queues",
-      description: "Whether the bucket holds the job queues of the typed client. It then lies in a single shard.",
-      type: SWITCH,
-      right: "admin",
-      feature: QUEUES_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: false
-    }
-  ];
-  BUCKET_SETTINGS = TABLE;
-  CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => isChangeable);
-  UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset]));
-  CACHE_FIELDS = ["evict", "defaultTtlMs", "maxmemory", "maxmemoryPolicy"];
-  ORDERED_FIELDS = [
-    "quotaBytes",
-    "quotaKeys",
-    "historyMs",
-    "changesMs",
-    "placement",
-    "integrity",
-    "queues",
-    ...CACHE_FIELDS
-  ];
-});
-
-// src/client/known-options.ts
-function checkOptions(of, options) {
-  if (typeof options !== "object" || options === null) {
-    throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
-  }
-  const known = OPTIONS[of];
-  for (const name in options) {
-    if (Object.hasOwn(known, name) || of === "buckets.create" && PLACE_FIELDS.has(name))
-      continue;
-    if (name === "verify")
-      refuseVerify(options);
-    else if (STRICT2.has(of))
-      throw new InvalidArgumentError(`${of} has no option '${name}'; it has ${Object.keys(known).join(", ")}`);
-    else
-      warnOfUnknown(of, name);
-  }
-}
-function mergedOptions(first, second) {
-  if (typeof second !== "object" || second === null)
-    return first;
-  return { ...first, ...Object.fromEntries(Object.entries(second).filter(([, value]) => value !== undefined)) };
-}
-function refuseVerify(options) {
-  if (options?.verify)
-    throw new InvalidArgumentError("only get, getMany, root and prove take the option verify");
-}
-function warnIfUndefined(condition) {
-  if (condition.ifVersion === undefined && "ifVersion" in condition) {
-    warnOnce("ifVersion", "EnvelopeDB writes without a condition when ifVersion is undefined; for a key that must be absent write `ifVersion: seen?.version ?? null`");
-  }
-  if (condition.ifValue === undefined && "ifValue" in condition) {
-    warnOnce("ifValue", "EnvelopeDB writes without a condition when ifValue is undefined; for a key that must be absent write `ifAbsent: true`");
-  }
-}
-function warnOfUnknown(of, name) {
-  const fixed = of === "buckets.alter" ? BUCKET_SETTINGS.find((row) => row.name === name) : undefined;
-  let hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS[of]).join(", ")}` : whyFixed(fixed);
-  if (of === "the target of a watch")
-    hint = "the options of a watch are its second argument";
-  warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; ${hint}`);
-}
-function warnOnce(subject, text) {
-  if (warned.has(subject) || warned.size >= WARNINGS_MAX)
-    return;
-  warned.add(subject);
-  warn(text);
-}
-function warn(text) {
-  if (typeof globalThis.process?.emitWarning === "function")
-    globalThis.process.emitWarning(text);
-  else
-    console.warn(text);
-}
-var CALL, KEY, CONDITION, LIFETIME, EXPIRY, READ, PUT, RANGE, SCAN, COUNT, namesOf = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [
-  [name, true],
-  [field, true]
-])), JOB, TLS, CONNECT, OPTIONS, WARNINGS_MAX = 100, warned, PLACE_FIELDS, STRICT2;
-var init_known_options = __esm(() => {
-  init_bucket_settings();
-  init_errors2();
-  CALL = { timeoutMs: true, signal: true, traceparent: true };
-  KEY = { ...CALL, level: true };
-  CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
-  LIFETIME = { ttlMs: true, expiresAt: true };
-  EXPIRY = { ...LIFETIME, keepTtl: true };
-  READ = { ...KEY, read: true };
-  PUT = { ...KEY, ...CONDITION, ...EXPIRY };
-  RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
-  SCAN = { ...KEY, ...RANGE, versions: true, partition: true };
-  COUNT = { ...KEY, prefix: true, start: true, end: true };
-  JOB = { id: true, delayMs: true, at: true };
-  TLS = { ca: true, cert: true, key: true, serverName: true };
-  CONNECT = {
-    nodes: true,
-    user: true,
-    password: true,
-    token: true,
-    tls: true,
-    clientName: true,
-    timeoutMs: true,
-    connectTimeoutMs: true,
-    silenceMs: true,
-    connectionsPerNode: true,
-    compress: true,
-    read: true,
-    exactlyOnce: true,
-    sessionTtlMs: true,
-    pendingMax: true,
-    pendingBytesMax: true,
-    waitingMax: true,
-    trust: true,
-    heads: true
-  };
-  OPTIONS = {
-    call: CALL,
-    key: KEY,
-    read: READ,
-    get: { ...READ, verify: true },
-    prove: { ...CALL, verify: true },
-    ledger: { ...CALL, from: true, limit: true, follow: true },
-    put: PUT,
-    putMany: { ...KEY, ...EXPIRY },
-    update: { ...KEY, ...EXPIRY },
-    increment: { ...KEY, ...LIFETIME },
-    "the time of expire": LIFETIME,
-    delete: { ...KEY, ...CONDITION },
-    scan: SCAN,
-    scanPage: { ...KEY, ...RANGE, partition: true, after: true },
-    count: COUNT,
-    clear: COUNT,
-    changes: {
-      ...CALL,
-      prefix: true,
-      start: true,
-      end: true,
-      reverse: true,
-      limit: true
-    },
-    versions: { ...CALL, limit: true, before: true },
-    scanSync: RANGE,
-    pop: { waitMs: true, signal: true },
-    watch: { ...CALL, since: true, previous: true },
-    "the target of a watch": { prefix: true },
-    publish: { ...CALL, bucket: true, codec: true },
-    subscribe: { ...CALL, bucket: true, codec: true, onMissed: true, onInvalid: true },
-    migrate: { ...CALL, where: true, prefix: true, after: true, onProgress: true },
-    "schemas.check": { ...CALL, version: true, schema: true },
-    "batch.put": { ...CONDITION, ...EXPIRY },
-    "batch.increment": LIFETIME,
-    "batch.delete": CONDITION,
-    "batch.check": CONDITION,
-    lock: { bucket: true, shared: true },
-    commit: { ...KEY, atomic: true },
-    bucket: { codec: true, schema: true, read: true, level: true, keys: true },
-    "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
-    "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
-    "buckets.drop": { ...CALL, force: true, confirmed: true },
-    grow: { ...CALL, forgetPast: true, onProgress: true },
-    "growth.plan": { ...CALL, forgetPast: true },
-    backup: {
-      buckets: true,
-      full: true,
-      signal: true,
-      onProgress: true,
-      s3Endpoint: true,
-      s3Region: true,
-      encryptionKey: true
-    },
-    queue: {
-      bucket: true,
-      codec: true,
-      schema: true,
-      attempts: true,
-      backoffMs: true,
-      leaseMs: true,
-      timeLimitMs: true
-    },
-    "queue.add": { ...CALL, ...JOB },
-    "queue.add in a transaction": JOB,
-    "queue.list": { ...CALL, limit: true },
-    "queue.work": { concurrency: true, onError: true },
-    "queue.schedule": { ...CALL, cron: true, timeZone: true, everyMs: true },
-    "a call on a queue": CALL,
-    "worker.close": { timeoutMs: true },
-    connect: CONNECT,
-    tls: TLS
-  };
-  warned = new Set;
-  PLACE_FIELDS = new Set(["shard", "width", "slots"]);
-  STRICT2 = new Set([
-    "count",
-    "clear",
-    "the time of expire",
-    "batch.increment",
-    "scanPage",
-    "publish",
-    "subscribe",
-    "migrate",
-    "grow",
-    "growth.plan",
-    "queue",
-    "queue.add",
-    "queue.add in a transaction",
-    "queue.list",
-    "queue.work",
-    "queue.schedule",
-    "a call on a queue"
-  ]);
 });
 
 // src/client/keys.ts
@@ -4319,12 +4441,12 @@ class SocketChannel {
     this.#welcome = reply;
     this.#watch = setInterval(() => this.#look(), Math.max(1, this.#silenceMs / LOOKS_PER_SILENCE));
     this.#frames.frameBytesMax = REPLY_BYTES_MAX;
-    this.#events.learned(reply.topology);
+    this.#events.learned(reply.topology, reply.node);
     this.#greeting.welcomed();
   }
   #hear(reply) {
     if (reply.type === "topology")
-      this.#events.learned(reply.topology);
+      this.#events.learned(reply.topology, this.node);
     else if (reply.type === "error")
       this.#end(errorFrom(reply).message);
   }
@@ -4605,10 +4727,14 @@ var init_call_limiter = __esm(() => {
 });
 
 // src/client/transport/held-pops.ts
+import { AsyncResource } from "node:async_hooks";
+
 class HeldPops {
   #sends = new Map;
   #isLooking = false;
-  hold(key, send) {
+  hold(key, pop) {
+    const origin = new AsyncResource("HeldPop");
+    const send = () => origin.runInAsyncScope(pop);
     const name = byteString(key);
     const sends = this.#sends.get(name) ?? new Set;
     this.#sends.set(name, sends.add(send));
@@ -4780,7 +4906,7 @@ class NodePool {
     let hasEnded = false;
     try {
       opened = await this.#host.open(this.address, {
-        learned: (topology) => this.#host.events.learned(topology),
+        learned: (topology, node) => this.#host.events.learned(topology, node),
         silent: () => this.#host.events.silent(),
         closed: (reason) => {
           hasEnded = true;
@@ -4816,6 +4942,8 @@ class NodePool {
     if (place >= 0)
       this.#channels.splice(place, 1);
     this.#leaveAlone();
+    if (channel !== null)
+      this.#host.events.left(channel.node);
     if (channel !== null && this.#probed.delete(channel))
       this.#host.events.probed(null);
   }
@@ -4843,13 +4971,17 @@ class Nodes {
   #members = [];
   #near = [];
   #closedError = null;
-  constructor(settings, open, learned) {
+  constructor(settings, open, routes) {
     this.#settings = settings;
     this.#open = open;
     this.#events = {
-      learned: (topology) => {
+      learned: (topology, node) => {
         this.#learn(topology);
-        learned(topology);
+        routes.learn(topology, node);
+      },
+      left: (node) => {
+        if (!this.#pools.some((pool) => pool.name === node && pool.isOpen))
+          routes.forget(node);
       },
       opened: (pool, channel) => this.#opened(pool, channel),
       failed: () => this.#failed(),
@@ -4874,6 +5006,11 @@ class Nodes {
   channelTo(name, avoided) {
     const wanted = name === null ? undefined : this.#pools.find((pool) => pool.name === name);
     const channel = wanted?.pick() ?? null;
+    if (channel !== null) {
+      for (const pool of this.#pools)
+        if (!pool.isOpen)
+          pool.tryToOpen();
+    }
     if (channel !== null && channel !== avoided)
       return channel;
     const other = this.channelThat((open) => open !== avoided);
@@ -5050,7 +5187,8 @@ class OpenCalls {
   async resume(options, steps, scope = "request") {
     const idleMsMax = options?.timeoutMs ?? this.#timeoutMs;
     const drainMsMax = scope === "call" ? idleMsMax : Number.POSITIVE_INFINITY;
-    const call = { parent: this.current, drainMsMax, idleMsMax, idleMs: 0, requestCount: 0, onAbandoned: null };
+    const parent = this.current;
+    const call = { parent, drainMsMax, idleMsMax, idleMs: 0, requestCount: 0, onAbandoned: null, onWrite: null };
     this.#calls.add(call);
     try {
       return await this.#context.run(call, steps);
@@ -5065,6 +5203,15 @@ class OpenCalls {
     const call = this.current;
     if (call !== undefined)
       call.onAbandoned = release;
+  }
+  onWrite(listener) {
+    const call = this.current;
+    if (call !== undefined)
+      call.onWrite = listener;
+  }
+  noteWrite(bucket) {
+    for (let call = this.current;call !== undefined; call = call.parent)
+      call.onWrite?.(bucket);
   }
   grantGrace(ms, onBegin) {
     const call = this.current;
@@ -5111,6 +5258,7 @@ class OpenCalls {
   #remove(call) {
     call.parent = undefined;
     call.onAbandoned = null;
+    call.onWrite = null;
     call.grace = undefined;
     if (!this.#calls.delete(call) || this.#calls.size > 0)
       return;
@@ -5374,6 +5522,8 @@ var init_token_table = __esm(() => {
 class Routes {
   #ask;
   #places = new Map;
+  #reports = new Map;
+  #leaders = [];
   #topology = null;
   #tokens = null;
   #ringEpoch = 0;
@@ -5383,12 +5533,16 @@ class Routes {
   constructor(ask) {
     this.#ask = ask;
   }
-  learn(topology) {
+  learn(topology, node) {
     if (topology.moveCount !== this.#topology?.moveCount)
       for (const known of this.#places.values())
         known.askedAt = Number.NEGATIVE_INFINITY;
     this.#topology = topology;
-    const { shardCount, pointsPerShard, ring } = topology;
+    const { shardCount, pointsPerShard, ring, members } = topology;
+    const leaders = topology.leaders.map((position) => members[position]?.name);
+    this.#reports.delete(node);
+    this.#reports.set(node, leaders);
+    this.#chooseLeaders();
     if (ring !== undefined && ring.epoch >= this.#ringEpoch) {
       this.#ringEpoch = ring.epoch;
       this.#quorumBuckets = new Set(ring.buckets);
@@ -5400,6 +5554,10 @@ class Routes {
       this.#tokens = null;
     else if (this.#tokens?.pointsPerShard !== pointsPerShard)
       this.#tokens = new TokenTable(pointsPerShard);
+  }
+  forget(node) {
+    if (this.#reports.delete(node))
+      this.#chooseLeaders();
   }
   get shardCount() {
     return this.#topology?.shardCount ?? 1;
@@ -5419,6 +5577,14 @@ class Routes {
     const shard = this.shardOf(bucket, key);
     return shard === null ? null : this.leaderOfShard(shard);
   }
+  leaderOfAll(bucket) {
+    if (this.isQuorum(bucket))
+      return null;
+    if (this.shardCount === 1)
+      return this.leaderOfShard(0);
+    const place = this.#placeOf(bucket);
+    return place === null || place.shard === null && place.width > 1 ? null : this.leaderOfShard(place.shard ?? 0);
+  }
   shardOf(bucket, key) {
     if (this.#tokens === null)
       return null;
@@ -5428,8 +5594,18 @@ class Routes {
     return place === null || place.width > this.shardCount ? null : this.#tokens.shardOf(place, key, 0, key.length);
   }
   leaderOfShard(shard) {
-    const position = this.#topology?.leaders[shard] ?? -1;
-    return this.#topology?.members[position]?.name ?? null;
+    return this.#leaders[shard] ?? null;
+  }
+  #chooseLeaders() {
+    const reports = [...this.#reports.values()].reverse();
+    const shardCount = Math.max(0, ...reports.map(({ length }) => length));
+    this.#leaders = Array.from({ length: shardCount }, (_, shard) => {
+      const votes = new Map;
+      for (const { [shard]: name } of reports)
+        if (name !== undefined)
+          votes.set(name, (votes.get(name) ?? 0) + 1);
+      return [...votes].sort(([, a], [, b]) => b - a)[0]?.[0];
+    });
   }
   #placeOf(bucket) {
     const now = performance.now();
@@ -5467,6 +5643,7 @@ class Sessions {
   #retired = new Set;
   #waiters = new Set;
   #isOpening = false;
+  #refusal = null;
   constructor(calls, ttlMs) {
     this.#calls = calls;
     this.#ttlMs = ttlMs;
@@ -5484,6 +5661,9 @@ class Sessions {
     if (waiter !== null)
       this.#waiters.delete(waiter);
     return outcome;
+  }
+  lateError(deadline) {
+    return deadlineError(deadline, false, this.#refusal);
   }
   release({ session, once }) {
     session.busy[once.sequence % SESSION_WINDOW] = 0;
@@ -5550,16 +5730,22 @@ class Sessions {
       return;
     this.#isOpening = true;
     const openedAt = performance.now();
-    this.#calls.open().then((number) => {
+    const onRetry = (error) => {
+      if (error.retry === "safe")
+        this.#refusal = error;
+    };
+    this.#calls.open(onRetry).then((number) => {
       this.#isOpening = false;
+      this.#refusal = null;
       const endsAt = openedAt + this.#ttlMs;
       const busy = new Uint8Array(SESSION_WINDOW);
       this.#sessions.push({ number, openedAt, endsAt, nextSequence: 1, busy, busyCount: 0 });
       this.#serve();
     }, (error) => {
       this.#isOpening = false;
-      if (error.code === "DEADLINE_EXCEEDED")
+      if (error.code === "DEADLINE_EXCEEDED" && this.#waiters.size > 0)
         return this.#serve();
+      this.#refusal = null;
       const waiters = [...this.#waiters];
       this.#waiters.clear();
       for (const waiter of waiters)
@@ -5568,17 +5754,23 @@ class Sessions {
   }
 }
 var SESSIONS_MAX = 16;
-var init_sessions = () => {};
+var init_sessions = __esm(() => {
+  init_retry_policy();
+});
 
 // src/client/transport/retrying-caller.ts
 var exports_retrying_caller = {};
 __export(exports_retrying_caller, {
   RetryingCaller: () => RetryingCaller,
+  bucketRead: () => bucketRead,
   expected: () => expected,
   plainCall: () => plainCall
 });
 function plainCall(kind, request, node = null) {
   return { kind, byteCount: 0, leader: () => node, request: (deadlineMs) => ({ ...request, deadlineMs }) };
+}
+function bucketRead({ routes }, request) {
+  return { ...plainCall("read", request), leader: () => routes.leaderOfAll(request.bucket) };
 }
 
 class RetryingCaller {
@@ -5599,8 +5791,8 @@ class RetryingCaller {
     this.admission = new CallLimiter(settings);
     this.openCalls = new OpenCalls(settings.timeoutMs);
     this.routes = new Routes((bucket) => this.#askPlace(bucket));
-    this.nodes = new Nodes(settings, open, (topology) => this.routes.learn(topology));
-    this.sessions = new Sessions({ open: () => this.#openSession(), close: (session) => this.#closeSession(session) }, settings.sessionTtlMs);
+    this.nodes = new Nodes(settings, open, this.routes);
+    this.sessions = new Sessions({ open: (onRetry) => this.#openSession(onRetry), close: (session) => this.#closeSession(session) }, settings.sessionTtlMs);
   }
   static async connect(settings, open, retrying) {
     const caller = new RetryingCaller(settings, open, retrying);
@@ -5683,7 +5875,7 @@ class RetryingCaller {
     for (;; ) {
       const claim = await this.sessions.acquire(deadline);
       if (claim === null)
-        throw deadlineError(deadline, false, null);
+        throw this.sessions.lateError(deadline);
       if (claim instanceof Error)
         throw claim;
       try {
@@ -5730,6 +5922,7 @@ class RetryingCaller {
       last = error;
       avoided = channel;
       this.#retrying?.(error, channel);
+      call.onRetry?.(error);
       if (isPassed || call.isQuorum === true && error.code === "NO_QUORUM") {
         refusers = (refusers ?? new Set).add(channel.node);
         next = await this.nodes.otherThan(refusers, deadline);
@@ -5763,9 +5956,9 @@ class RetryingCaller {
       throw cause;
     }
   }
-  async#openSession() {
-    const ttlMs = this.settings.sessionTtlMs;
-    return (await this.#ask({ type: "openSession", ttlMs }, this.settings.timeoutMs, "session")).session;
+  async#openSession(onRetry) {
+    const { sessionTtlMs: ttlMs, timeoutMs } = this.settings;
+    return (await this.#ask({ type: "openSession", ttlMs }, timeoutMs, "session", onRetry)).session;
   }
   async#closeSession(session) {
     try {
@@ -5775,10 +5968,10 @@ class RetryingCaller {
         throw cause;
     }
   }
-  async#ask(request, timeoutMs, type) {
+  async#ask(request, timeoutMs, type, onRetry) {
     const deadline = this.deadline({ timeoutMs });
     try {
-      const reply = await this.#attempts(plainCall("read", request), null, deadline);
+      const reply = await this.#attempts({ ...plainCall("read", request), onRetry }, null, deadline);
       return expected(reply, [type]);
     } finally {
       deadline.release();
@@ -6288,7 +6481,9 @@ class Walk {
     const { nodes, routes } = this.#caller;
     const isQuorum = routes.isQuorum(this.#request.bucket);
     const refusers = new Set;
-    let preferred = isQuorum && this.#stream === null ? nodes.nearNode() : null;
+    let preferred = null;
+    if (this.#stream === null)
+      preferred = isQuorum ? nodes.nearNode() : routes.leaderOfAll(this.#request.bucket);
     for (let attempt = 0;; attempt++) {
       const stream = this.#stream ?? await this.#open(preferred, avoided, deadline);
       const outcome = await stream.next(deadline);
@@ -6502,6 +6697,12 @@ class KeyCalls {
     const options = captured(given);
     return this.caller.openCalls.run(options, () => steps(options));
   }
+  wholeWrite(given, steps) {
+    return this.writing(() => this.whole(given, steps));
+  }
+  writing(steps) {
+    return steps();
+  }
   read(operation, options, ...types) {
     this.caller.heldPops.release(operation.key);
     const { mode, staleMs } = wireMode(options.read ?? this.readMode);
@@ -6518,12 +6719,19 @@ class KeyCalls {
     return this.caller.perform(call, options, types);
   }
   query(fields, options, type) {
-    return this.caller.perform(plainCall("read", { bucket: this.bucket, ...fields }), options, [type]);
+    return this.caller.perform(bucketRead(this.caller, { bucket: this.bucket, ...fields }), options, [type]);
   }
   write(operation, options, ...types) {
     return this.send(operation, false, options, types);
   }
   send(operation, tellsVersion, options, types) {
+    this.noteWrite();
+    return this.transmit(operation, tellsVersion, options, types);
+  }
+  noteWrite() {
+    this.caller.openCalls.noteWrite(this.bucket);
+  }
+  transmit(operation, tellsVersion, options, types) {
     this.caller.heldPops.release(operation.key);
     const { bucket, isQuorum } = this;
     const level = this.#levelOf(options);
@@ -6563,6 +6771,8 @@ class KeyCalls {
     const { bucket, isQuorum } = this;
     const level = this.#levelOf(options);
     const kind = isAtomic || first.type === "put" ? "write" : "read";
+    if (kind === "write")
+      this.noteWrite();
     const call = {
       kind,
       isQuorum,
@@ -7003,7 +7213,7 @@ var init_collections = __esm(() => {
       };
       if (encoded.every((value) => value instanceof Uint8Array))
         return await send(encoded);
-      return await this.whole(async () => send(await Promise.all(encoded)));
+      return await this.#calls.wholeWrite(this.#options, async () => send(await Promise.all(encoded)));
     }
     whole(steps) {
       return this.#calls.whole(this.#options, steps);
@@ -7253,6 +7463,46 @@ var init_found_pages = __esm(() => {
   init_stored_page();
 });
 
+// src/client/narrowing.ts
+function isReadable(options) {
+  return Object.prototype.toString.call(options) === "[object Object]" && !hasOption(options, "then");
+}
+function refuseUnreadable(call, options) {
+  if (!isReadable(options) || seemsEmpty(options) && !NARROWING_OPTIONS.some((name) => hasOption(options, name)))
+    throw new InvalidArgumentError(`${call} takes options such as { prefix } in a plain object; if they are a promise, await it; nothing was changed`);
+  if (hasOption(options, "where") && hasUnreadableFilter(Reflect.get(options, "where"), 0))
+    throw new InvalidArgumentError(`${call} cannot read where; write its conditions as the fields of a plain object; nothing was changed`);
+}
+function hasUnreadableFilter(where, depth) {
+  if (typeof where !== "object" || where === null || depth > DEPTH_MAX)
+    return false;
+  if (seemsEmpty(where))
+    return true;
+  const inner = Object.entries(where).flatMap(([name, part]) => LOGICAL_OPERATORS.includes(name) ? part : []);
+  return inner.some((part) => hasUnreadableFilter(part, depth + 1));
+}
+function seemsEmpty(value) {
+  if (Object.keys(value).length > 0)
+    return false;
+  const prototype = Object.getPrototypeOf(value);
+  return Reflect.ownKeys(value).length > 0 || prototype !== null && Object.getPrototypeOf(prototype) !== null;
+}
+function firstUndefined(given, used, names) {
+  return names.find((name) => hasOption(given, name) && Reflect.get(used, name) === undefined);
+}
+function refuseUndefined(call, given, used, names) {
+  const name = firstUndefined(given, used, names);
+  if (name !== undefined)
+    throw new InvalidArgumentError(`${name} of ${call} is undefined; nothing was deleted`);
+}
+var LOGICAL_OPERATORS;
+var init_narrowing = __esm(() => {
+  init_captured();
+  init_errors2();
+  init_query_json();
+  LOGICAL_OPERATORS = ["$and", "$or", "$not"];
+});
+
 // src/client/read-many.ts
 async function readMany(calls, keys, versioned, options, decode, skipsCollections = false) {
   const items = keys.map(() => {
@@ -7439,12 +7689,12 @@ async function countKeys(calls, pages, options) {
   const { bucket, prefix, lower, upper, level } = calls.scanRequest(options);
   const { caller } = calls;
   if (prefix.length === 0 && lower === null && upper === null && level === undefined && !calls.isQuorum) {
-    const call = plainCall("read", { type: "describeBucket", bucket, countKeys: true });
+    const call = bucketRead(caller, { type: "describeBucket", bucket, countKeys: true });
     return (await caller.perform(call, options, ["buckets"])).buckets[0]?.keyCount ?? 0;
   }
   try {
-    const node = calls.isQuorum ? caller.nodes.nearNode() : null;
-    const call = plainCall("read", { type: "count", bucket, prefix, lower, upper, level }, node);
+    const request = { type: "count", bucket, prefix, lower, upper, level };
+    const call = calls.isQuorum ? plainCall("read", request, caller.nodes.nearNode()) : bucketRead(caller, request);
     return Number((await caller.perform({ ...call, isQuorum: calls.isQuorum }, options, ["integer"])).value);
   } catch (cause) {
     if (cause instanceof ProtocolError)
@@ -7459,14 +7709,11 @@ async function countByScan(pages, options) {
   return count;
 }
 async function clearKeys(pages, bucket, options) {
-  if (Object.prototype.toString.call(options) !== "[object Object]")
-    throw new InvalidArgumentError("clear takes options such as { prefix }");
+  refuseUnreadable("clear", options);
   checkOptions("clear", options);
   const { prefix: _prefix, start: _start, end: _end, ...ofDeletes } = options;
   const scan = { ...options, keysOnly: true, limit: CLEARED_OF_SCAN_MAX };
-  const unset = ["prefix", "start", "end"].find((name) => scan[name] === undefined && hasOption(options, name));
-  if (unset !== undefined)
-    throw new InvalidArgumentError(`${unset} of clear is undefined; nothing was deleted`);
+  refuseUndefined("clear", options, scan, ["prefix", "start", "end"]);
   let count = 0;
   for (let seenCount = scan.limit;seenCount === scan.limit; ) {
     seenCount = 0;
@@ -7491,6 +7738,7 @@ var init_ranges = __esm(() => {
   init_stored_page();
   init_keys();
   init_known_options();
+  init_narrowing();
   init_read_many();
   init_scan();
   init_caller_frames();
@@ -7510,19 +7758,6 @@ var NOTHING_DONE;
 var init_stopped_midway = __esm(() => {
   init_errors2();
   NOTHING_DONE = /(?<=[;,] )(?:nothing was \w+|it was not executed)/g;
-});
-
-// src/client/while-locked.ts
-function whileLocked(database, bucket, key, options, work) {
-  const isTooLong = (options.timeoutMs ?? 0) > TRANSACTION_MS_MAX;
-  return database.transaction(async (tx) => {
-    await tx.lock([key], { bucket });
-    return work(tx.bucket(bucket, { codec: bytes }));
-  }, isTooLong ? { ...options, timeoutMs: TRANSACTION_MS_MAX } : options);
-}
-var init_while_locked = __esm(() => {
-  init_binary_format();
-  init_codec();
 });
 
 // src/client/date-places.ts
@@ -7628,11 +7863,11 @@ var init_date_places = __esm(() => {
 
 // src/client/stored-dates.ts
 import { isDeepStrictEqual } from "node:util";
-function verdictWithDates(schema, value, mayHaveDates = true) {
+function verdictWithDates(schema, value, mayHaveDates = true, mayWait = true) {
   const first = attempt(schema, value);
   if (!mayHaveDates && !("then" in first) && first.issues === undefined)
     return first;
-  return resultOf(experimentsOn(schema, value, first, mayHaveDates));
+  return resultOf(experimentsOn(schema, value, first, mayHaveDates, mayWait));
 }
 function verdictOf(schema, value) {
   return schema["~standard"].validate(value) ?? { value };
@@ -7667,14 +7902,15 @@ function resultOf(experiments, last) {
     return step.value;
   }
 }
-function* experimentsOn(schema, value, first, mayHaveDates) {
+function* experimentsOn(schema, value, first, mayHaveDates, mayWait) {
   const stored = yield first;
   if (stored instanceof Thrown && !(stored.cause instanceof TypeError))
     return stored;
   const root = mayHaveDates || stored.issues !== undefined ? placesIn(value) : null;
   if (root === null || stored.issues === undefined && root.below.every((one) => isInPlace(stored.value, one)))
     return stored;
-  return yield* new DateSearch(schema, value, root, stored, "then" in first).run();
+  const promises = "then" in first ? "expected" : mayWait ? "awaited" : "skipped";
+  return yield* new DateSearch(schema, value, root, stored, promises).run();
 }
 function isInPlace(output, one) {
   const part = partAt(output, one);
@@ -7686,22 +7922,30 @@ class DateSearch {
   #value;
   #root;
   #stored;
-  #isAsynchronous;
+  #promises;
+  #skipped = null;
   #examined = new Set;
   #open = new Set;
   #refused = new Set;
   #followed = null;
   #dated = new Set;
   #outcome;
-  constructor(schema, value, root, stored, isAsynchronous) {
+  constructor(schema, value, root, stored, promises) {
     this.#schema = schema;
     this.#value = value;
     this.#root = root;
     this.#stored = stored;
-    this.#isAsynchronous = isAsynchronous;
+    this.#promises = promises;
     this.#outcome = stored;
   }
   *run() {
+    const outcome = yield* this.#search();
+    if (this.#skipped === null)
+      return outcome;
+    const isInDoubt = outcome.issues === undefined ? this.#lostIn(outcome.value).some((one) => this.#examined.has(one)) : this.#placesOf(outcome.issues).length > 0;
+    return isInDoubt ? yield this.#skipped : outcome;
+  }
+  *#search() {
     yield* this.#watch();
     const outcome = yield* this.#decide(this.#examined);
     if (outcome.issues === undefined || this.#examined.size === this.#root.below.length)
@@ -7710,14 +7954,20 @@ class DateSearch {
     return wider.issues === undefined ? wider : outcome;
   }
   *#decide(candidates) {
+    let withOwnDates = null;
     for (this.#open = new Set(candidates);; ) {
       yield* this.#choose();
-      if (this.#outcome.issues !== undefined || this.#dated.size === 0)
+      if (this.#outcome.issues !== undefined)
+        return withOwnDates ?? this.#outcome;
+      if (this.#dated.size === 0)
         return this.#outcome;
       yield* this.#keepStrings();
-      const tolerated = yield* this.#tolerated();
+      const parts = countParts(this.#outcome.value);
+      const tolerated = yield* this.#tolerated(parts);
       if (tolerated.length === 0)
         return this.#outcome;
+      if (tolerated.every((one) => parts.has(one.date)))
+        withOwnDates ??= this.#outcome;
       for (const one of tolerated)
         this.#open.delete(one);
     }
@@ -7726,8 +7976,8 @@ class DateSearch {
     const watched = new Map(this.#root.below.map((one) => [one, watchedDate(one, () => this.#examined.add(one))]));
     for (let size = 0;size !== watched.size && this.#examined.size < watched.size; ) {
       size = watched.size;
-      const outcome = this.#attempt((one) => watched.get(one) ?? one.text);
-      if ("then" in outcome && !this.#isAsynchronous)
+      const outcome = attempt(this.#schema, replaced(this.#value, this.#root, (one) => watched.get(one) ?? one.text));
+      if ("then" in outcome && this.#promises !== "expected")
         return;
       for (const { inner, below } of this.#placesOf((yield outcome).issues ?? []))
         if (inner === null && !this.#examined.has(below[0]))
@@ -7749,7 +7999,7 @@ class DateSearch {
     this.#followed = { dates: this.#examined, isDropped: () => false };
     for (const standIn of [noting, answering]) {
       const outcome = attempt(this.#schema, replacedOnRead(this.#value, this.#root, standIn));
-      if ("then" in outcome && !this.#isAsynchronous)
+      if ("then" in outcome && this.#promises !== "expected")
         return;
       last = yield outcome;
     }
@@ -7802,7 +8052,9 @@ class DateSearch {
     if (followed !== null)
       yield choose(open.filter((one) => !followed.dates.has(one)));
     const isSettled = followed !== null && open.every(followed.isDropped);
-    const others = isSettled ? [] : [...combinationsOf(fields), ...combinationsOf(singles)];
+    const triesAll = this.#stored.issues !== undefined && open.length <= COMBINED_MAX;
+    const countMax = triesAll ? 2 ** COMBINED_MAX : COMBINATIONS_MAX;
+    const others = isSettled ? [] : [...combinationsOf(fields, countMax), ...combinationsOf(singles, countMax)];
     for (const strings of [...others, [found]])
       yield choose(strings.flat());
   }
@@ -7854,9 +8106,8 @@ class DateSearch {
       }
     }
   }
-  *#tolerated() {
+  *#tolerated(parts) {
     const { value } = this.#outcome;
-    const parts = countParts(value);
     const doubtful = [...this.#dated].filter((one) => !this.#examined.has(one) || !parts.has(one.date));
     const asked = new Set;
     for (const group of groupsOf(doubtful)) {
@@ -7874,7 +8125,11 @@ class DateSearch {
     return [];
   }
   #attempt(standIn = (one) => this.#chosen(one)) {
-    return attempt(this.#schema, replaced(this.#value, this.#root, standIn));
+    const outcome = attempt(this.#schema, replaced(this.#value, this.#root, standIn));
+    if (!("then" in outcome) || this.#promises !== "skipped")
+      return outcome;
+    this.#skipped = outcome;
+    return new Thrown(null);
   }
   #chosen(one) {
     return this.#dated.has(one) ? one.date : one.text;
@@ -7935,18 +8190,17 @@ function groupsOf(candidates) {
   const parts = candidates.length <= SINGLES_MAX ? candidates.map((one) => [one]) : fieldsOf2(candidates);
   return [candidates, ...parts.length > 1 ? parts.slice(0, FIELDS_MAX2) : []];
 }
-function combinationsOf(items) {
+function combinationsOf(items, countMax) {
   const found = [[]];
   for (const shorter of found)
-    for (let next = (shorter.at(-1) ?? -1) + 1;next < items.length && found.length < COMBINATIONS_MAX; next++)
+    for (let next = (shorter.at(-1) ?? -1) + 1;next < items.length && found.length < countMax; next++)
       found.push([...shorter, next]);
   return found.slice(1).map((places) => places.map((place) => items[place]));
 }
-var COMBINED_MAX = 10, COMBINATIONS_MAX, AROUND_REFUSAL_MAX = 6, SINGLES_MAX = 16, FIELDS_MAX2 = 64, CONVERSIONS, LookAlike;
+var COMBINED_MAX = 10, COMBINATIONS_MAX = 64, AROUND_REFUSAL_MAX = 6, SINGLES_MAX = 16, FIELDS_MAX2 = 64, CONVERSIONS, LookAlike;
 var init_stored_dates = __esm(() => {
   init_date_places();
-  COMBINATIONS_MAX = 2 ** COMBINED_MAX;
-  CONVERSIONS = ["constructor", "toString", "valueOf", "toJSON", Symbol.toPrimitive];
+  CONVERSIONS = ["constructor", "toString", "toJSON", Symbol.toPrimitive];
   LookAlike = class LookAlike {
     #date;
     constructor(date) {
@@ -7962,6 +8216,11 @@ var init_stored_dates = __esm(() => {
 });
 
 // src/client/values.ts
+function storedUse(remedies) {
+  const remedy = `. A schema also checks reads, so it must accept its own stored output: ${remedies}, or \`migrate\` older values`;
+  return { what: "the stored value", remedy };
+}
+
 class Values {
   #codec;
   #schema;
@@ -8013,6 +8272,8 @@ class Values {
   #validatedForWrite(schema, value) {
     const isCopied = this.#isSynchronous !== true;
     const valid = outputOf(verdictOf(schema, isCopied ? captured(value) : value), WRITTEN);
+    if (value instanceof Promise && !(valid instanceof Promise))
+      throw new InvalidArgumentError("the value to be written is a Promise; await it first");
     this.#isSynchronous = this.#isSynchronous !== false && !(valid instanceof Promise);
     if (isCopied || !(valid instanceof Promise))
       return valid;
@@ -8024,13 +8285,14 @@ class Values {
   keyOf(key) {
     return this.#hasTuples ? jsonItems(decodeTuple(key)) : keyText(key);
   }
-  decode(stored, key, isOwned = false) {
+  decode(stored, key, isOwned = false, mayWait = true) {
     try {
       const value = isOwned && this.#codec === bytes ? stored : this.#codec.decode(stored);
       if (this.#schema === null)
         return value;
       const mayHaveDates = !this.#allocates || mayContainDate(stored);
-      const valid = outputOf(verdictWithDates(this.#schema, value, mayHaveDates), STORED);
+      const use = mayHaveDates && this.#codec.name !== "structured" ? STORED_WITH_DATES : STORED;
+      const valid = outputOf(verdictWithDates(this.#schema, value, mayHaveDates, mayWait), use);
       return valid instanceof Promise ? valid.catch((cause) => Promise.reject(withKey(cause, key))) : valid;
     } catch (cause) {
       throw withKey(cause, key);
@@ -8048,13 +8310,13 @@ class Values {
     return this.encodeUnchecked(schema === null ? value : await outputOf(verdictWithDates(schema, value), WRITTEN));
   }
   decodeSync(owned, key) {
-    const value = this.decode(owned, key, true);
+    const value = this.decode(owned, key, true, false);
     if (!(value instanceof Promise))
       return value;
     value.catch(() => {
       return;
     });
-    throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
+    throw new InvalidArgumentError("the schema validates asynchronously, or it has thrown and then returned a promise; use `get` or `scan`");
   }
 }
 function withKey(cause, key, reword = (message) => message) {
@@ -8080,7 +8342,7 @@ function issueText(issue) {
   const steps = stepsOf(issue);
   return steps.length === 0 ? issue.message : `${steps.join(".")}: ${issue.message}`;
 }
-var ISSUES_SHOWN_MAX = 3, WRITTEN, STORED, FIRST_MESSAGES;
+var ISSUES_SHOWN_MAX = 3, WRITTEN, STORED, STORED_WITH_DATES, FIRST_MESSAGES;
 var init_values = __esm(() => {
   init_bytes();
   init_shown_bytes();
@@ -8093,16 +8355,43 @@ var init_values = __esm(() => {
   init_result_json();
   init_stored_dates();
   WRITTEN = { what: "the value to be written", remedy: "" };
-  STORED = {
-    what: "the stored value",
-    remedy: ". A schema also checks reads, so it must accept its own stored output: coerce the field, use the codec `structured`, or `migrate` older values"
-  };
+  STORED = storedUse("coerce the field");
+  STORED_WITH_DATES = storedUse("coerce the field, use the codec `structured` if it is a Date");
   FIRST_MESSAGES = new WeakMap;
 });
 
+// src/client/while-locked.ts
+function whileLocked(database, { bucket, caller }, key, options, work) {
+  const isTooLong = (options.timeoutMs ?? 0) > TRANSACTION_MS_MAX;
+  return database.transaction(async (tx) => {
+    caller.openCalls.onWrite(null);
+    await tx.lock([key], { bucket });
+    return work(tx.bucket(bucket, { codec: bytes }));
+  }, isTooLong ? { ...options, timeoutMs: TRANSACTION_MS_MAX } : options);
+}
+var init_while_locked = __esm(() => {
+  init_binary_format();
+  init_codec();
+});
+
 // src/client/find/delete-found.ts
+function refuseFilter(argument) {
+  if (argument === undefined || argument === null || typeof argument === "number" || typeof argument === "boolean")
+    return;
+  const isOfCall = (name) => CALL_OPTIONS.some((known) => known === name);
+  if (isReadable(argument) && Object.keys({ ...argument, ...picked(argument, NARROWING_OPTIONS2) }).every(isOfCall))
+    return;
+  throw new InvalidArgumentError("delete takes no filter; write find({ where }).delete(); nothing was deleted");
+}
 async function deleteFound(target, given, fetch) {
+  refuseUnreadable(CALL2, given);
   const options = { ...given, ...picked(given, NARROWING_OPTIONS2) };
+  if (options.after === "")
+    options.after = null;
+  if (options.offset === null)
+    options.offset = undefined;
+  const unknown = Object.keys(options).filter((name) => !Object.hasOwn(FIND_OPTIONS, name));
+  refuseUndefined(CALL2, given, options, ["where", "prefix", "offset", ...unknown]);
   const { calls } = target;
   const { isInTransaction } = calls;
   const keysOnly = isInTransaction || options.keysOnly === true && options.index !== undefined;
@@ -8146,7 +8435,8 @@ async function deleteIfMatching({ calls, database }, key, options) {
       return true;
   }
   assert(database !== null, "only a bucket of a transaction or of the past has no database");
-  return whileLocked(database, calls.bucket, key, picked(options, CALL_OPTIONS), async (bucket) => {
+  return whileLocked(database, calls, key, picked(options, CALL_OPTIONS), async (stored) => {
+    const bucket = stored;
     if (!await bucket.has(key))
       return false;
     const isMatch = query.index === undefined ? isFirst(await bucket.find(query)) : await isFound();
@@ -8172,16 +8462,19 @@ async function deleteIf(calls, key, condition, options) {
 function picked(options, names) {
   return Object.fromEntries(names.filter((name) => hasOption(options, name)).map((name) => [name, options[name]]));
 }
-var STORED2, CALL_OPTIONS, NARROWING_OPTIONS2, UNLOCKED_ATTEMPTS = 2;
+var CALL2 = "find(…).delete()", STORED2, CALL_OPTIONS, NARROWING_OPTIONS2, UNLOCKED_ATTEMPTS = 2;
 var init_delete_found = __esm(() => {
   init_assert();
   init_bytes();
   init_errors();
   init_captured();
   init_codec();
+  init_errors2();
+  init_known_options();
+  init_narrowing();
   init_stopped_midway();
-  init_while_locked();
   init_values();
+  init_while_locked();
   init_found_pages();
   init_stored_page();
   STORED2 = new Values({ codec: bytes });
@@ -8196,7 +8489,7 @@ async function nearest2(calls, values, field, vector, options) {
   if (!isList)
     throw new InvalidArgumentError("a vector is an array of numbers or a Float32Array");
   const query = { bucket: calls.bucket, ...wireOptions(checkedObject(options)), field: checkedText(field) };
-  const call = plainCall("read", { type: "nearest", ...query, vector: packVector(vector) });
+  const call = bucketRead(calls.caller, { type: "nearest", ...query, vector: packVector(vector) });
   const neighbours = [];
   for (const hit of (await calls.caller.perform(call, options, ["neighbours"])).hits)
     neighbours.push({ ...await entryOf(values, { ...hit, key: hit.key.slice() }, options), distance: hit.distance });
@@ -8273,9 +8566,11 @@ var init_queries = __esm(() => {
       }
       return jsonCounts(counts);
     }
-    async delete() {
+    async delete(unwanted) {
+      refuseFilter(unwanted);
+      this.#checked();
       const target = { calls: this.#calls, database: this.#database };
-      return this.#calls.whole(this.#checked(), (options) => deleteFound(target, options, this.#fetch));
+      return this.#calls.wholeWrite(this.#options, (options) => deleteFound(target, options, this.#fetch));
     }
     async#page() {
       const options = this.#checked();
@@ -8875,7 +9170,7 @@ var init_past_calls = __esm(() => {
     async count(options = {}) {
       checkOptions("count", options);
       const { bucket, prefix, lower, upper } = wireScan(this.bucket, options);
-      const call = plainCall("read", { type: "countAt", bucket, at: this.#point(), prefix, lower, upper });
+      const call = bucketRead(this.caller, { type: "countAt", bucket, at: this.#point(), prefix, lower, upper });
       return Number((await this.caller.perform(call, options, ["integer"])).value);
     }
   };
@@ -8953,6 +9248,19 @@ function pastBucket(reader, calls, values) {
 }
 var init_past_bucket = __esm(() => {
   init_ranges();
+});
+
+// src/client/reading-commands.ts
+var READING_COMMANDS;
+var init_reading_commands = __esm(() => {
+  READING_COMMANDS = new Set(`bitcount, bitfield_ro, bitpos, dump, geodist, geohash, geopos, georadius_ro, georadiusbymember_ro, geosearch,
+  get, getbit, getrange, hexists, hexpiretime, hget, hgetall, hkeys, hlen, hmget, hpexpiretime, hpttl, hrandfield,
+  hscan, hstrlen, httl, hvals, jget, json.arrindex, json.arrlen, json.get, json.objkeys, json.objlen, json.strlen,
+  json.type, lindex, llen, lpos, lrange, object encoding, pfcount, scard, sdiff, sinter, sintercard, sismember,
+  smembers, smismember, srandmember, sscan, strlen, sunion, xinfo consumers, xinfo groups, xinfo stream, xlen,
+  xpending, xrange, xread, xrevrange, zcard, zcount, zdiff, zinter, zintercard, zlexcount, zmscore, zrandmember,
+  zrange, zrangebylex, zrangebyscore, zrank, zrevrange, zrevrangebylex, zrevrangebyscore, zrevrank, zscan, zscore,
+  zunion`.split(/,\s+/));
 });
 
 // src/client/schemas/bucket-schemas.ts
@@ -9071,11 +9379,15 @@ var init_index_membership = __esm(() => {
 });
 
 // src/client/schemas/migrate.ts
-async function migrate(stored, values, change, options, database) {
+async function migrate(stored, values, change, options, target) {
+  refuseUnreadable("migrate", options);
   checkOptions("migrate", options);
   if (typeof change !== "function")
     throw new InvalidArgumentError("migrate needs a function that gives the new value");
   const { where, prefix, after, onProgress, ...calling } = options;
+  const unset = firstUndefined(options, { where, prefix }, ["where", "prefix"]);
+  if (unset !== undefined)
+    warn(`EnvelopeDB: ${unset} is undefined, so it does not narrow the migration of the bucket "${stored.name}"`);
   const unique = await uniqueIndexesOf(stored, calling);
   const rewriter = async (source, key, read) => {
     const old = where === undefined ? read : await valueIfMatching(source, key, where, calling);
@@ -9101,7 +9413,7 @@ async function migrate(stored, values, change, options, database) {
   for await (const { entries, cursor } of pages()) {
     let { changed } = progress;
     const keys = entries.filter(({ keyType }) => keyType === undefined).map(({ keyBytes }) => keyBytes);
-    const outcomes = await Promise.allSettled(keys.map((key) => rewrite(stored, key, rewriter, calling, database)));
+    const outcomes = await Promise.allSettled(keys.map((key) => rewrite(stored, key, rewriter, calling, target)));
     for (const [at, outcome] of outcomes.entries()) {
       const key = keys[at];
       if (outcome.status === "rejected")
@@ -9150,7 +9462,7 @@ async function valueIfMatching(stored, key, where, options) {
   const [first] = (await stored.find({ ...options, where: withoutIndex(where), prefix: key, scan: true, limit: 1 })).entries;
   return first !== undefined && equalBytes(first.keyBytes, key) ? first.value : undefined;
 }
-async function rewrite(stored, key, rewriter, options, database) {
+async function rewrite(stored, key, rewriter, options, { calls, database }) {
   for (let conflictCount = 1;; conflictCount++) {
     const seen = await stored.getVersioned(key, options);
     const step = seen === undefined ? null : await rewriter(stored, key, seen.value);
@@ -9165,7 +9477,7 @@ async function rewrite(stored, key, rewriter, options, database) {
         break;
     }
   }
-  return whileLocked(database, stored.name, key, options, async (locked) => {
+  return whileLocked(database, calls, key, options, async (locked) => {
     const read = await locked.get(key);
     const step = read === undefined ? null : await rewriter(locked, key, read);
     if (step !== null)
@@ -9219,6 +9531,7 @@ var init_migrate = __esm(() => {
   init_found_pages();
   init_index_membership();
   init_known_options();
+  init_narrowing();
   init_ranges();
   init_stopped_midway();
   init_while_locked();
@@ -9286,6 +9599,8 @@ async function update(bucket, { calls, values }, given, change, options) {
     for (let attempt = 0;; attempt++) {
       const seen = await read(calls, values, key, left());
       const value = await change(seen?.value);
+      if (value === undefined)
+        await refuseIfStoredAsNull(values, value, key);
       if (deadline.over !== null)
         throw deadlineError(deadline, false, null);
       try {
@@ -9307,6 +9622,10 @@ async function update(bucket, { calls, values }, given, change, options) {
     if (lastUpdates.get(name) === ended)
       lastUpdates.delete(name);
   }
+}
+async function refuseIfStoredAsNull(values, nothing, key) {
+  if (values.codecName === "structured" && values.decodeUnchecked(await values.encode(nothing), key) === null)
+    throw new InvalidArgumentError("the function of update has returned nothing; it must return the new value");
 }
 async function read(calls, values, key, options) {
   const operation = { type: "get", key, versioned: true };
@@ -9596,6 +9915,7 @@ var init_bucket = __esm(() => {
   init_past_calls();
   init_ranges();
   init_read_many();
+  init_reading_commands();
   init_scan();
   init_bucket_schemas();
   init_migrate();
@@ -9731,7 +10051,7 @@ var init_bucket = __esm(() => {
       const call = { type: "call", key: keyBytes(key), name: "add" };
       const encoded = this.values.encode(value);
       const send = (stored, terms = options) => this.calls.write({ ...call, arguments: [stored] }, terms, "integer", "done");
-      const reply = await (encoded instanceof Uint8Array ? send(encoded) : this.calls.whole(options, (terms) => encoded.then((stored) => send(stored, terms))));
+      const reply = await (encoded instanceof Uint8Array ? send(encoded) : this.calls.wholeWrite(options, (terms) => encoded.then((stored) => send(stored, terms))));
       return reply.type === "integer" ? Number(reply.value) : undefined;
     }
     async put(key, value, options = {}) {
@@ -9745,7 +10065,7 @@ var init_bucket = __esm(() => {
     update(key, change, options = {}) {
       const { calls, values } = this;
       const run = () => update(this, { calls, values }, key, change, captured(options));
-      return calls.caller.openCalls.run(options, run, "call");
+      return calls.writing(() => calls.caller.openCalls.run(options, run, "call"));
     }
     setPath(key, path, value, options = {}) {
       return setPath(this.calls, key, path, value, options);
@@ -9755,14 +10075,15 @@ var init_bucket = __esm(() => {
     }
     migrate(change, options = {}) {
       const stored = new TypedBucket(this.calls, new Values({ codec: bytes }));
-      return this.calls.whole(options, (options) => migrate(stored, this.values, change, options, this.database));
+      const target = { calls: this.calls, database: this.database };
+      return this.calls.whole(options, (options) => migrate(stored, this.values, change, options, target));
     }
     async swap(key, value, options = {}) {
       const reply = await this.#put(key, value, options, true, "value", "absent");
       return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
     }
     async putMany(entries, options = {}) {
-      checkOptions("putMany", options);
+      checkOptions("put", options);
       await this.calls.whole(options, (options) => inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options)));
     }
     async delete(key, options = {}) {
@@ -9773,7 +10094,7 @@ var init_bucket = __esm(() => {
       return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
     }
     async deleteMany(keys, options = {}) {
-      checkOptions("key", options);
+      checkOptions("delete", options);
       let count = 0;
       await this.calls.whole(options, (options) => inParallel(checkedList(captured(keys), "keys"), async (key) => {
         if (await this.delete(key, options))
@@ -9782,7 +10103,7 @@ var init_bucket = __esm(() => {
       return count;
     }
     async clear(options = {}) {
-      return await this.calls.whole(options, (options) => clearKeys((range) => this.pages(range), this, options));
+      return await this.calls.wholeWrite(options, (options) => clearKeys((range) => this.pages(range), this, options));
     }
     async append(key, piece, options = {}) {
       checkOptions("key", options);
@@ -9807,7 +10128,10 @@ var init_bucket = __esm(() => {
       checkOptions("key", options);
       const list = checkedList(args, "args").map(argumentBytes);
       const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list };
-      return jsonItems(callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list")));
+      if (!READING_COMMANDS.has(name.toLowerCase()))
+        this.calls.noteWrite();
+      const types = ["done", "absent", "integer", "value", "list"];
+      return jsonItems(callResult(await this.calls.transmit(operation, false, options, types)));
     }
     watch(target = { prefix: "" }, options = {}) {
       return new BucketWatcher(this.calls, this.values, target, options);
@@ -9840,7 +10164,7 @@ var init_bucket = __esm(() => {
         return this.calls.send(operation, !returnOld, terms, types);
       };
       const encoded = this.values.encode(value);
-      return encoded instanceof Uint8Array ? send(encoded) : this.calls.whole(options, (terms) => encoded.then((stored) => send(stored, terms)));
+      return encoded instanceof Uint8Array ? send(encoded) : this.calls.wholeWrite(options, (terms) => encoded.then((stored) => send(stored, terms)));
     }
     #delete(key, options, returnOld) {
       checkOptions("delete", options);
@@ -10539,7 +10863,7 @@ var init_held_suspect = __esm(() => {
 });
 
 // src/client/queues/lease.ts
-import { AsyncResource } from "node:async_hooks";
+import { AsyncResource as AsyncResource2 } from "node:async_hooks";
 
 class Lease {
   state = "held";
@@ -10609,7 +10933,7 @@ class LeasedJob {
   }
 }
 function inOwnContext(run) {
-  return new AsyncResource("EnvelopeDB.job").runInAsyncScope(run);
+  return new AsyncResource2("EnvelopeDB.job").runInAsyncScope(run);
 }
 function shortened(message) {
   const bytes = utf8(message.slice(0, JOB_ERROR_BYTES_MAX));
@@ -10946,7 +11270,7 @@ var init_worker_link = __esm(() => {
 });
 
 // src/client/queues/queue-worker.ts
-import { AsyncResource as AsyncResource2 } from "node:async_hooks";
+import { AsyncResource as AsyncResource3 } from "node:async_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
 function closeTimeoutOf(options) {
   if (typeof options !== "object" || options === null)
@@ -10978,7 +11302,7 @@ var init_queue_worker = __esm(() => {
     #errors;
     #link;
     #running;
-    #origin = new AsyncResource2("EnvelopeDB.worker");
+    #origin = new AsyncResource3("EnvelopeDB.worker");
     #closing = new AbortController;
     #graceOver = new AbortController;
     #unlisten;
@@ -11200,6 +11524,7 @@ var init_typed_queue = __esm(() => {
       const { caller, values } = this.#calls;
       const head = newJobHead(options);
       const encoded = values.encode(value);
+      caller.openCalls.noteWrite(this.#calls.bucket);
       const isAdded = await (encoded instanceof Promise ? caller.openCalls.run(options, async () => this.#producer.add({ ...head, value: await encoded }, options)) : this.#producer.add({ ...head, value: encoded }, options));
       return isAdded ? head.name : null;
     }
@@ -11333,21 +11658,47 @@ var init_typed_queue = __esm(() => {
 
 // src/client/transaction/attempt.ts
 class TransactionAttempt {
-  channel;
   head;
   failure = null;
-  hasWritten = false;
+  writtenBuckets = new Set;
+  lateWrite = null;
   onEnd = [];
-  #traceparent;
-  #openCalls;
+  #caller;
+  #deadline;
   #last = Promise.resolve();
   #open = null;
+  #hasBegun = false;
+  #channel;
   #isClosed = false;
-  constructor(channel, transaction, traceparent, openCalls) {
-    this.#openCalls = openCalls;
-    this.#traceparent = traceparent;
-    this.channel = channel;
+  #openWrites = new Set;
+  constructor(caller, channel, transaction, deadline) {
+    this.#caller = caller;
+    this.#deadline = deadline;
+    this.#channel = channel;
     this.head = { deadlineMs: 0, transaction };
+  }
+  get channel() {
+    return this.#channel;
+  }
+  get hasWritten() {
+    return this.writtenBuckets.size > 0;
+  }
+  noteWrite(bucket) {
+    if (this.#isClosed)
+      this.#noteLateWrite();
+    else
+      this.writtenBuckets.add(bucket);
+  }
+  writing(steps) {
+    if (this.#isClosed)
+      this.#noteLateWrite();
+    const result = steps();
+    const ended = result.catch(() => this.#isClosed && this.#noteLateWrite()).then(() => this.#openWrites.delete(ended));
+    this.#openWrites.add(ended);
+    return result;
+  }
+  #noteLateWrite() {
+    this.lateWrite ??= new InvalidArgumentError("a write through tx came after the transaction's function had returned, so an await is missing, as in forEach(async …) or before a helper; nothing was done");
   }
   async operate(bucket, operation) {
     const compared = "condition" in operation && operation.condition.kind === "value" ? operation.condition.value.length : 0;
@@ -11365,30 +11716,68 @@ class TransactionAttempt {
   async ask(request, type) {
     return this.inOrder(() => this.reply(request, type));
   }
-  async close() {
+  begin() {
+    return this.inOrder(async () => {
+      if (!this.#hasBegun && this.failure === null)
+        await this.reply(this.#beginning(), "done");
+    });
+  }
+  #beginning() {
+    this.#hasBegun = true;
+    return { type: "begin", ...this.head, timeoutMs: Math.min(this.#deadline.remainingMs, TRANSACTION_MS_MAX) };
+  }
+  async close(hasReturned) {
+    if (!this.#hasBegun)
+      this.begin();
     this.#isClosed = true;
     this.#open = null;
     await this.#last;
+    if (!hasReturned)
+      return;
+    if (this.#openWrites.size > 0)
+      await Promise.all(this.#openWrites);
+    await microtasksEnded();
   }
   abort(failure) {
     this.failure ??= failure;
     this.send({ type: "rollback", ...this.head });
   }
-  async send(request) {
-    for (;; ) {
-      const outcome = await new Promise((resolve) => {
-        this.channel.send(request, {
-          traceparent: this.#traceparent,
-          replied: (reply) => resolve({ kind: "reply", reply }),
-          lost: (reason, wasSent) => resolve({ kind: "lost", reason, wasSent })
-        });
-      });
+  send(request) {
+    if (this.#hasBegun)
+      return this.#withinRate(request, this.#sendOnce(request));
+    return request.type === "rollback" ? Promise.resolve(NOTHING_BEGUN) : this.#beginWith(request);
+  }
+  async#beginWith(first) {
+    const { nodes, routes } = this.#caller;
+    const leader = leaderFor(routes, first);
+    if (leader !== null || !nodes.has(this.#channel))
+      this.#channel = nodes.channelTo(leader, null) ?? this.#channel;
+    const begin = this.#beginning();
+    const beginning = this.#sendOnce(begin);
+    const sent = this.#sendOnce(first);
+    const begun = await this.#withinRate(begin, beginning);
+    if (begun.kind === "lost" || begun.reply.type === "error")
+      return begun;
+    const wasRepeated = begun !== await beginning;
+    return this.#withinRate(first, wasRepeated ? this.#sendOnce(first) : sent);
+  }
+  async#withinRate(request, sent) {
+    for (let outcome = await sent;; outcome = await this.#sendOnce(request)) {
       if (outcome.kind === "lost" || outcome.reply.type !== "error" || outcome.reply.code !== "RATE_LIMITED")
         return outcome;
       await new Promise((resolve) => setTimeout(resolve, RATE_PAUSE_MS));
       if (this.failure !== null)
         return outcome;
     }
+  }
+  #sendOnce(request) {
+    return new Promise((resolve) => {
+      this.#channel.send(request, {
+        traceparent: this.#deadline.traceparent,
+        replied: (reply) => resolve({ kind: "reply", reply }),
+        lost: (reason, wasSent) => resolve({ kind: "lost", reason, wasSent })
+      });
+    });
   }
   inOrder(run) {
     if (this.#isClosed)
@@ -11416,7 +11805,7 @@ class TransactionAttempt {
   async reply(request, type) {
     if (this.failure !== null)
       throw this.failure;
-    const outcome = await this.#openCalls.requesting(this.send(request));
+    const outcome = await this.#caller.openCalls.requesting(this.send(request));
     if (outcome.kind === "lost")
       throw nodeLost(outcome.reason);
     if (outcome.reply.type === "error")
@@ -11424,10 +11813,27 @@ class TransactionAttempt {
     return expected(outcome.reply, [type]);
   }
 }
+function leaderFor(routes, request) {
+  if (!("bucket" in request))
+    return null;
+  const key = request.type === "step" ? request.operations[0]?.key : request.type === "lock" ? request.keys[0] : null;
+  return key == null ? routes.leaderOfAll(request.bucket) : routes.leaderOf(request.bucket, key);
+}
+function microtasksEnded() {
+  if (NEXT_TICK === undefined)
+    return null;
+  nextTick ??= new Promise((resolve) => {
+    NEXT_TICK(() => {
+      nextTick = null;
+      resolve();
+    });
+  });
+  return nextTick;
+}
 function nodeLost(reason) {
   return new UnavailableError(`the transaction has lost its node (${reason}); nothing was done`);
 }
-var STEP_BYTES_MAX, RATE_PAUSE_MS = 50;
+var STEP_BYTES_MAX, RATE_PAUSE_MS = 50, NOTHING_BEGUN, NEXT_TICK, nextTick = null;
 var init_attempt = __esm(() => {
   init_errors();
   init_binary_format();
@@ -11436,6 +11842,8 @@ var init_attempt = __esm(() => {
   init_key_calls();
   init_retry_policy();
   STEP_BYTES_MAX = 64 * 1024;
+  NOTHING_BEGUN = { kind: "reply", reply: { type: "done", durability: "sync" } };
+  NEXT_TICK = Object.hasOwn(globalThis.process?.nextTick ?? {}, "clock") ? undefined : globalThis.process?.nextTick;
 });
 
 // src/client/transaction/attempt-queue.ts
@@ -11452,11 +11860,13 @@ class AttemptQueue {
     const { transaction } = this.#attempt.head;
     const head = newJobHead(options);
     const encoded = values.encode(value);
-    const jobs = [{ ...head, value: encoded instanceof Promise ? await encoded : encoded }];
-    const fields = { type: "addJobs", once: null, transaction, attempts, jobs };
-    const { flags } = await this.#ask(fields, "jobs", () => {
-      return;
-    });
+    const send = (stored) => {
+      const jobs = [{ ...head, value: stored }];
+      return this.#ask({ type: "addJobs", once: null, transaction, attempts, jobs }, "jobs", () => {
+        return;
+      });
+    };
+    const { flags } = await (encoded instanceof Promise ? this.#attempt.writing(() => encoded.then(send)) : send(encoded));
     return flags[0] ? head.name : null;
   }
   async finish(job) {
@@ -11485,7 +11895,7 @@ class AttemptQueue {
   #ask(fields, type, check) {
     const calls = this.#calls;
     const attempt = this.#attempt;
-    attempt.hasWritten = true;
+    attempt.noteWrite(calls.bucket);
     return attempt.inOrder(async () => {
       const reply = await calls.inBucket({}, () => attempt.reply(calls.request(fields, 0), type));
       check(reply);
@@ -11505,20 +11915,24 @@ class AttemptView {
   attempt;
   #caller;
   #run;
+  #outside;
   #buckets = new Set;
-  constructor(caller, run, attempt) {
+  constructor(caller, run, attempt, outside) {
     this.#caller = caller;
     this.#run = run;
+    this.#outside = outside;
     this.attempt = attempt;
   }
   bucket(bucket, options = {}) {
     const values = bucket instanceof TypedBucket ? TypedBucket.valuesOf(bucket) : new Values(options);
     const name = nameOf(bucket);
     this.#buckets.add(name);
+    this.#outside.noteOpened(name);
     return new AttemptBucket(new AttemptCalls(this.#caller, name, this.#run), values);
   }
   queue(queue, options = {}) {
     const calls = TypedQueue.callsOf(queue) ?? new QueueCalls(this.#caller, queue, options);
+    this.#outside.noteOpened(calls.bucket);
     return new AttemptQueue(calls, this.#run);
   }
   async lock(keys, options = {}) {
@@ -11578,14 +11992,19 @@ var init_attempt_view = __esm(() => {
     get isInTransaction() {
       return true;
     }
+    writing(steps) {
+      return this.attempt.writing(steps);
+    }
     async read(operation, _options, ...types) {
       const reply = await this.attempt.operate(this.bucket, operation);
       if (reply.type === "error")
         throw locatedConflict(errorFrom(reply), operation.key, null);
       return expected(reply, types);
     }
-    send(operation, _tellsVersion, options, types) {
-      this.attempt.hasWritten = true;
+    noteWrite() {
+      this.attempt.noteWrite(this.bucket);
+    }
+    transmit(operation, _tellsVersion, options, types) {
       return this.read(operation, options, ...types);
     }
     async batch(operations, isAtomic) {
@@ -11617,7 +12036,7 @@ async function commit(caller, attempt, deadline) {
     return send(attempt, null, deadline);
   const claim = await caller.sessions.acquire(deadline);
   if (claim === null)
-    return deadlineError(deadline, false, null);
+    return caller.sessions.lateError(deadline);
   if (claim instanceof Error)
     return claim.retry === "unknown" ? nodeLost(claim.message) : claim;
   try {
@@ -11635,6 +12054,8 @@ async function commit(caller, attempt, deadline) {
 async function send(attempt, claim, deadline) {
   if (deadline.over !== null)
     return deadlineError(deadline, false, null);
+  if (attempt.lateWrite !== null)
+    return attempt.lateWrite;
   const sent = attempt.send({ type: "commit", ...attempt.head, once: claim?.once ?? null });
   const outcome = await deadline.race(sent) ?? await lateOutcome(sent, deadline);
   if (outcome instanceof EnvelopeError)
@@ -11677,10 +12098,41 @@ var init_commit = __esm(() => {
   init_attempt();
 });
 
+// src/client/transaction/outside-writes.ts
+class OutsideWrites {
+  #opened = new Set;
+  #written = new Set;
+  #onMistake;
+  constructor(onMistake) {
+    this.#onMistake = onMistake;
+  }
+  noteOpened(bucket) {
+    this.#opened.add(bucket);
+    if (this.#written.has(bucket))
+      this.#onMistake(bucket);
+  }
+  noteWritten(bucket) {
+    this.#written.add(bucket);
+    if (this.#opened.has(bucket))
+      this.#onMistake(bucket);
+  }
+  explained(error) {
+    if (this.#written.size === 0)
+      return error;
+    const message = error.message.replace(NOTHING_DONE, "only the writes of tx were undone, not those through db");
+    return message === error.message ? error : errorOf(error.code, message, error.retry, error.cause);
+  }
+}
+var init_outside_writes = __esm(() => {
+  init_errors2();
+  init_stopped_midway();
+});
+
 // src/client/transaction/transactions.ts
 class Transactions {
   #caller;
   #admission;
+  #warnedBuckets = new Set;
   #lastNumber = 0;
   constructor(caller) {
     this.#caller = caller;
@@ -11708,6 +12160,8 @@ class Transactions {
   }
   async#repeat(work, deadline) {
     const { openCalls } = this.#caller;
+    const outside = new OutsideWrites(this.#warnOfOutsideWrite);
+    openCalls.onWrite((bucket) => outside.noteWritten(bucket));
     const number = ++this.#lastNumber;
     let channel = null;
     let last = null;
@@ -11719,11 +12173,17 @@ class Transactions {
         throw this.#caller.closedError();
       if (channel === null || last === null || !CONTENTION.has(last.code))
         channel = await this.#caller.channel(null, channel, deadline);
-      const attempt = new TransactionAttempt(channel, number, deadline.traceparent, openCalls);
+      const attempt = new TransactionAttempt(this.#caller, channel, number, deadline);
       openCalls.onAbandoned(() => attempt.abort(this.#caller.closedError()));
-      const ending = await this.#attempt(attempt, () => work(new AttemptView(this.#caller, attempt, ++runs)), deadline);
-      if ("value" in ending && attempt.hasWritten)
+      const run = () => work(new AttemptView(this.#caller, attempt, ++runs, outside));
+      const ending = await this.#attempt(attempt, call(attempt, run, last !== null), deadline);
+      channel = attempt.channel;
+      if ("value" in ending && attempt.hasWritten) {
+        openCalls.onWrite(null);
+        for (const bucket of attempt.writtenBuckets)
+          openCalls.noteWrite(bucket);
         return ending.value;
+      }
       const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && deadline.over === null;
       if (!isContended)
         await deadline.race(attempt.send({ type: "rollback", ...attempt.head }));
@@ -11731,13 +12191,16 @@ class Transactions {
         return ending.value;
       if ("thrown" in ending)
         throw ending.thrown;
-      const { failure } = ending;
+      const failure = ending.failure;
       if (failure.retry === "unknown")
         throw failure;
-      if (deadline.over !== null)
+      if (deadline.over !== null) {
+        if (failure.cause instanceof EnvelopeError)
+          last = failure.cause;
         break;
+      }
       if (!isContended && (!OUTAGE.has(failure.code) || failure.retry === "never"))
-        throw failure;
+        throw outside.explained(failure);
       if (failure.code !== "ABORTED" || last === null)
         last = failure;
       if (failure.message.startsWith(STARVED_BY_WRITES))
@@ -11745,40 +12208,53 @@ class Transactions {
       if (!isContended)
         await deadline.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
     }
-    throw tooLate(deadline, starved ?? last);
+    throw outside.explained(tooLate(deadline, starved ?? last));
   }
-  async#attempt(attempt, work, deadline) {
-    const ending = await deadline.race(call(attempt, work, deadline.remainingMs));
+  #warnOfOutsideWrite = (bucket) => {
+    if (this.#warnedBuckets.has(bucket))
+      return;
+    this.#warnedBuckets.add(bucket);
+    warn(`EnvelopeDB: a transaction's function writes to the bucket "${bucket}" through db, although tx has opened it. That write is not part of the transaction: each attempt repeats it, and no rollback undoes it. Write through tx`);
+  };
+  async#attempt(attempt, called, deadline) {
+    const ending = await deadline.race(called);
     if (ending === null)
       attempt.failure = tooLate(deadline, null);
-    else if (attempt.failure === null && "value" in ending && attempt.hasWritten) {
-      attempt.failure = await this.#caller.openCalls.requesting(commit(this.#caller, attempt, deadline));
+    else if ("value" in ending) {
+      attempt.failure ??= attempt.lateWrite;
+      if (attempt.failure === null && attempt.hasWritten)
+        attempt.failure = await this.#caller.openCalls.requesting(commit(this.#caller, attempt, deadline));
     }
     for (const tell of attempt.onEnd)
       tell(attempt.failure === null && "value" in ending);
     return attempt.failure === null ? ending : { failure: attempt.failure };
   }
 }
-async function call(attempt, work, timeoutMs) {
+async function call(attempt, work, isRepeated) {
+  let hasThrown = false;
   try {
-    await attempt.ask({ type: "begin", ...attempt.head, timeoutMs: Math.min(timeoutMs, TRANSACTION_MS_MAX) }, "done");
+    if (isRepeated)
+      await attempt.begin();
     return attempt.failure === null ? { value: await work() } : { failure: attempt.failure };
   } catch (thrown) {
+    hasThrown = true;
     return { thrown };
   } finally {
-    await attempt.close();
+    await attempt.close(!hasThrown);
   }
 }
 function tooLate({ over, signal, timeoutMs }, last) {
   if (over === "abort")
     return new CancelledError("the transaction was aborted; nothing was done", "safe", signal?.reason);
-  const advice = last?.message.startsWith(STARVED_BY_WRITES) === true ? `: ${STARVED_BY_WRITES}` : "";
+  const overload = last?.code === "OVERLOADED" ? `: ${last.message}` : "";
+  const advice = last?.message.startsWith(STARVED_BY_WRITES) === true ? `: ${STARVED_BY_WRITES}` : overload;
   const why = last === null ? "" : ` (an attempt failed with ${last.code}${advice})`;
   const message = `the transaction did not end within ${timeoutMs} ms${why}; nothing was done`;
   return new DeadlineExceededError(message, "safe", last ?? undefined);
 }
 var CONTENTION, OUTAGE;
 var init_transactions = __esm(() => {
+  init_errors();
   init_binary_format();
   init_call_limiter();
   init_errors2();
@@ -11786,6 +12262,7 @@ var init_transactions = __esm(() => {
   init_attempt();
   init_attempt_view();
   init_commit();
+  init_outside_writes();
   CONTENTION = new Set(["CONFLICT", "DEADLOCK"]);
   OUTAGE = new Set([
     "UNAVAILABLE",
@@ -11807,12 +12284,12 @@ function differencesOf(found, wanted) {
   const asked = { consistency: "raft", ...isLedger(found) && { integrity: "none" }, ...wanted };
   return BUCKET_SETTINGS.flatMap(({ field, name, type }) => {
     const value = asked[field];
-    if (value === undefined)
+    if (value === undefined || field === "group" && found.group === undefined)
       return [];
     const unset = defaults[field] ?? type.unset;
     const present = found[field] ?? type.show(unset);
     const expected = type.show(value === type.unset ? unset : value);
-    const shown = (one) => one === 0 ? type.unsetText : type.display(one);
+    const shown = (one) => one === 0 || one === "" ? type.unsetText : type.display(one);
     return present === expected ? [] : `${name} ${shown(present)}, not ${shown(expected)}`;
   });
 }
@@ -12145,14 +12622,14 @@ extensionCodec.register({
     return value instanceof Map ? encode([...value].flat(), options) : null;
   },
   decode: (body) => {
-    const parts = decode(body, options);
+    const parts = decodeCopying(body);
     return new Map(Array.from({ length: parts.length / 2 }, (_, i) => [parts[2 * i], parts[2 * i + 1]]));
   }
 });
 extensionCodec.register({
   type: SET2,
   encode: (value) => value instanceof Set ? encode([...value], options) : null,
-  decode: (body) => new Set(decode(body, options))
+  decode: (body) => new Set(decodeCopying(body))
 });
 extensionCodec.register({
   type: BIG_INT,
@@ -12163,9 +12640,7 @@ function structured() {
   return { name: "structured", encode: encodeStructured, decode: (stored) => decodeStructured(stored) };
 }
 function encodeStructured(value) {
-  const lost = findLoss(value, lossOf);
-  if (lost !== null)
-    throw new InvalidArgumentError(`the codec structured cannot hold ${lost}`);
+  checkForStructured(value);
   try {
     return encode(value, options);
   } catch (cause) {
@@ -12176,13 +12651,19 @@ function encodeStructured(value) {
 }
 function decodeStructured(stored) {
   try {
-    return decode(plainBytes(stored).slice(), options);
+    return decodeCopying(stored);
   } catch (cause) {
     throw new InvalidArgumentError(`the value was not written with the codec structured: ${messageOf(cause)}`);
   }
 }
-function lossOf(value) {
-  return typeof value === "function" || typeof value === "symbol" ? `a ${typeof value}` : null;
+
+class CopyingBytes extends Uint8Array {
+  subarray(start, end) {
+    return new Uint8Array(this.buffer, this.byteOffset + start, end - start).slice();
+  }
+}
+function decodeCopying({ buffer, byteOffset, length }) {
+  return decode(new CopyingBytes(buffer, byteOffset, length), options);
 }
 export {
   AbortedError,

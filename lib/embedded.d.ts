@@ -1,4 +1,4 @@
-import { ConnectOptions, Bucket, Key, ScanOptions, KeyEntry, Entry, Database, BucketOptions } from './client.js';
+import { ConnectOptions, Bucket, Key, ScanOptions, Entry, KeyEntry, Database, BucketOptions } from './client.js';
 export { AbortedError, AlterOptions, AppendOnlyError, BadCredentialsError, Batch, BucketCollections, BucketExistsError, BucketInfo, BucketIntegrity, BucketMoves, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseGrowth, DatabaseIntegrity, DatabaseMessages, DatabaseQueues, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Destination, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, DuplicateError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, ForbiddenError, ForeignDirectoryError, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, HistoryGoneError, IndexInfo, IndexOptions, IndexReport, Indexes, InvalidArgumentError, IoError, Job, JobAdds, JobCounts, JobInfo, JobListOptions, JobOptions, JobState, JobWorker, JsonSchema, KeyOptions, KeyVersion, LeaseLostError, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, MemberExistsError, MemberInfo, MemberSet, Message, Metadata, MigrateOptions, Migration, MigrationProgress, MissingFileError, MoveProgress, MoveTarget, NearestOptions, Neighbour, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, Operators, OverflowError, OverloadedError, Page, PageOptions, PastBucket, PastTime, PermanentJobError, PlanOptions, ProtocolError, PublishOptions, PutOptions, Query, Queue, QueueOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, ScheduleInfo, ScheduleOptions, SchemaCheckOptions, SchemaError, SchemaIssue, SchemaVersion, SchemaViolation, SchemaViolationError, Schemas, ScoreRange, ScoredMember, SessionGoneError, ShuttingDownError, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, SubscribeOptions, Subscription, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionQueue, TransactionQueues, TransactionScanOptions, TrustOptions, Tuple, TuplePart, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, WorkOptions, WorkerCloseOptions, Written, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text } from './client.js';
 export { Head, Proof, ProofError, Trust, VerifiedHead } from './proof.js';
 
@@ -249,11 +249,12 @@ interface EmbeddedBucket<T, K = string> extends Bucket<T, K> {
     getSync(key: Key): T | undefined;
     /** Reads a page at a time, like `scan`. An unfinished iterator holds no resources in the database. */
     scanSync(options: SyncScanOptions & {
-        readonly keysOnly: true;
-    }): IterableIterator<KeyEntry<K>>;
-    scanSync(options?: SyncScanOptions & {
-        readonly keysOnly?: false;
+        readonly keysOnly: false;
     }): IterableIterator<Entry<T, K>>;
+    scanSync(options: SyncScanOptions & {
+        readonly keysOnly: boolean;
+    }): IterableIterator<KeyEntry<K>>;
+    scanSync(options?: SyncScanOptions): IterableIterator<Entry<T, K>>;
 }
 /** The addresses of a served database; `http` is null if there is no such port. */
 interface ServedAddresses {
