@@ -4,8 +4,8 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import type { ShardId } from "../core/ids.ts";
-import type { RingPair } from "./ring-port.ts";
 import type { LogLevel } from "../core/text/log-line.ts";
+import type { RingPair } from "./ring-port.ts";
 import type { ShardMemory } from "./shard-memory.ts";
 
 /** The message of a worker whose scratch shards have stopped, and which waits for the next start data. */
@@ -37,6 +37,8 @@ export interface HeldDirectory {
 export interface WorkerData<Options> {
   /** True for a node of the warm-up: its files are in memory, and the thread then waits for other shards. */
   readonly isScratch?: boolean | undefined;
+  /** Whether the thread collects its garbage before it reports shards as open. */
+  readonly settlesHeap?: boolean | undefined;
   readonly hold?: HeldDirectory | undefined;
   /** Present if the directory is encrypted (env/disk.ts). */
   readonly dataKey?: { readonly id: Uint8Array; readonly secret: Uint8Array } | undefined;

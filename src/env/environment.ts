@@ -26,4 +26,9 @@ export interface Environment {
   readonly seed: number;
   /** Random bytes for keys. The 32 bits of `seed` could be guessed. */
   readonly secret: (byteCount: number) => Uint8Array;
+  /**
+   * See threads/thread-garbage.ts. With it, every thread of the node collects its garbage when it has opened shards. An
+   * embedded database has none, because the heap is the program's.
+   */
+  readonly settleHeap?: () => void;
 }

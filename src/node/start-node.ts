@@ -3,10 +3,11 @@
  * then opens the ports for clients (node-ports.ts). Main thread.
  */
 import type { Identity } from "../cluster/members/identity.ts";
-import { type NodeSettings, settingsForShards } from "./config.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import type { Environment } from "../env/environment.ts";
 import { ReservingNetwork } from "../env/network/reserving-network.ts";
+import type { NodeStatus } from "../server/http/http-node.ts";
+import { type NodeSettings, settingsForShards } from "./config.ts";
 import { refuseEarlyJoins } from "./early-joins.ts";
 import { takeFirstLead } from "./first-lead.ts";
 import { firstUserOf } from "./node-access.ts";
@@ -15,7 +16,6 @@ import { NodeLogs } from "./node-logs.ts";
 import { connectionsWithin, descriptorObjection, openPorts, withPort } from "./node-ports.ts";
 import type { WorkerGroup } from "./node-shards.ts";
 import { openNetworks } from "./node-tls.ts";
-import type { NodeStatus } from "../server/http/http-node.ts";
 
 export interface RunningNode {
   /** With the sizes that follow from the directory. */
@@ -90,6 +90,7 @@ export async function startNode(
   const growthObjection = (shardCount: number, members: number): string | null =>
     descriptorObjection(settingsForShards(settings, shardCount + 1), members, networks.handshakesMax);
   const core = await openCore({ ...claim, growthObjection }, peerEnvironment, logs, group);
+  outside.settleHeap?.();
   const peer = withPort(settings.peer, core.node.start());
   const { client, http, redisCluster } = settings;
   const addresses = { client, http, peer, ...(redisCluster !== undefined && { redisCluster }) };
