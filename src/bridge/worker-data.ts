@@ -4,8 +4,8 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import type { ShardId } from "../core/ids.ts";
-import type { LogLevel } from "../core/text/log-line.ts";
 import type { RingPair } from "./ring-port.ts";
+import type { LogLevel } from "../core/text/log-line.ts";
 import type { ShardMemory } from "./shard-memory.ts";
 
 /** The message of a worker whose scratch shards have stopped, and which waits for the next start data. */

@@ -3,41 +3,41 @@
  * cluster. Shared by a server and a database inside a process. Part of the composition root; main thread.
  */
 
+import { interruptedSalvageAdvice, lostDirectoryAdvice, SALVAGE_DIRECTORY } from "../core/reports/damage-advice.ts";
+import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
 import { ClusterNode, type NodeHost } from "../cluster/cluster-node.ts";
-import type { OpenShard } from "../cluster/link/shard-port.ts";
 import { Identity } from "../cluster/members/identity.ts";
 import type { Membership } from "../cluster/members/join-format.ts";
 import { Joiner } from "../cluster/members/joiner.ts";
-import type { Refused } from "../cluster/members/peer-refusals.ts";
-import { splitAddress } from "../core/address.ts";
-import { parseDurability, SYNC } from "../core/durability.ts";
+import type { OpenShard } from "../cluster/link/shard-port.ts";
+import { type NodeSettings, settingsForShards } from "./config.ts";
 import { caught, EnvelopeError, type ErrorCode } from "../core/errors.ts";
 import { LOCAL_DIRECTORY, LOCAL_SHARD, NO_NODE } from "../core/ids.ts";
 import { Random } from "../core/random.ts";
-import { interruptedSalvageAdvice, lostDirectoryAdvice, SALVAGE_DIRECTORY } from "../core/reports/damage-advice.ts";
-import { parseDuration } from "../core/text/units.ts";
-import { leadershipReserveBytes } from "../engine/wal/disk-room.ts";
 import type { Clock } from "../env/clock.ts";
-import { HeldDisk } from "../env/disk/held-disk.ts";
-import { MemoryDisk } from "../env/disk/memory-disk.ts";
-import { NodeGate } from "../env/disk/node-gate.ts";
-import { closeToOthers } from "../env/disk/private-files.ts";
-import { RealDisk } from "../env/disk/real-disk.ts";
 import type { DataKey, DirectoryLock } from "../env/disk.ts";
-import { withDataKey } from "../env/encryption/encrypted-disk.ts";
-import type { Environment } from "../env/environment.ts";
-import type { Network } from "../env/network.ts";
-import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
-import { roomObjection } from "./added-shards.ts";
-import { type NodeSettings, settingsForShards } from "./config.ts";
-import { createDataKey, findDataKey, masterKeyOf } from "./directory-keys.ts";
-import { OWN_ADDRESS } from "./early-joins.ts";
-import { LocalReads } from "./local-reads.ts";
-import { NODE_MODULES } from "./modules.ts";
 import { NodeLogs } from "./node-logs.ts";
+import type { Environment } from "../env/environment.ts";
+import { HeldDisk } from "../env/disk/held-disk.ts";
+import type { Network } from "../env/network.ts";
+import { MemoryDisk } from "../env/disk/memory-disk.ts";
+import { RealDisk } from "../env/disk/real-disk.ts";
+import { closeToOthers } from "../env/disk/private-files.ts";
+import { NodeGate } from "../env/disk/node-gate.ts";
 import { type RunningShards, shardsInWorkers, shardsOnThisThread, WorkerGroup } from "./node-shards.ts";
 import { poolBytes } from "./resource-plan.ts";
 import { type ThreadCode, threadCode } from "./thread-code.ts";
+import { leadershipReserveBytes } from "../engine/wal/disk-room.ts";
+import { LocalReads } from "./local-reads.ts";
+import { parseDurability, SYNC } from "../core/durability.ts";
+import { parseDuration } from "../core/text/units.ts";
+import { splitAddress } from "../core/address.ts";
+import { withDataKey } from "../env/encryption/encrypted-disk.ts";
+import { createDataKey, findDataKey, masterKeyOf } from "./directory-keys.ts";
+import { roomObjection } from "./added-shards.ts";
+import { OWN_ADDRESS } from "./early-joins.ts";
+import { NODE_MODULES } from "./modules.ts";
+import type { Refused } from "../cluster/members/peer-refusals.ts";
 
 const POLL_MS = 5;
 /** A small database opens within a few turns of the event loop, so conditions are first checked after each turn. */

@@ -3,35 +3,35 @@
  * same directory, so a node may change between them at any restart.
  */
 
-import { createShardMemory, type ShardMemory } from "../bridge/shard-memory.ts";
-import { ShardMeters } from "../bridge/shard-meters.ts";
-import type { ShardReply } from "../bridge/shard-protocol.ts";
+import { MemtableSet } from "../engine/memtable/memtable-set.ts";
 import type { CompactorEnd, HeldDirectory } from "../bridge/worker-data.ts";
+import { createShardMemory, type ShardMemory } from "../bridge/shard-memory.ts";
+import type { ShardReply } from "../bridge/shard-protocol.ts";
+import { SharedState } from "../engine/memtable/shared-state.ts";
+import type { Identity } from "../cluster/members/identity.ts";
 import { DirectLink } from "../cluster/link/direct-link.ts";
 import { ShardWorker } from "../cluster/link/ring-link.ts";
 import type { OpenShard, ShardPort } from "../cluster/link/shard-port.ts";
-import type { Identity } from "../cluster/members/identity.ts";
+import { compactorThreads } from "./compactor-threads.ts";
+import type { NodeSettings } from "./config.ts";
+import { ShardMeters } from "../bridge/shard-meters.ts";
+import type { RingFigures } from "../core/reports/node-figures.ts";
+import type { NodeLogs } from "./node-logs.ts";
 import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { assert, at } from "../core/assert.ts";
 import { LOCAL_SHARD, shardDirectory, shardId } from "../core/ids.ts";
-import type { RingFigures } from "../core/reports/node-figures.ts";
-import { MemtableSet } from "../engine/memtable/memtable-set.ts";
-import { SharedState } from "../engine/memtable/shared-state.ts";
-import type { ValueOptions } from "../engine/tree-options.ts";
-import { logSpareBytes } from "../engine/wal/disk-room.ts";
-import { mappingsMemory } from "../env/disk/mappings.ts";
-import { MemoryDisk } from "../env/disk/memory-disk.ts";
-import { RealDisk } from "../env/disk/real-disk.ts";
 import type { Environment } from "../env/environment.ts";
 import { activityOf, newThreadName } from "../env/threads/system-thread.ts";
+import { RealDisk } from "../env/disk/real-disk.ts";
+import { logSpareBytes } from "../engine/wal/disk-room.ts";
 import type { Shard } from "../shard/shard.ts";
+import type { ValueOptions } from "../engine/tree-options.ts";
 import type { GraphOptions, ShardOptions } from "../shard/shard-options.ts";
-import { settingsForAdded } from "./added-shards.ts";
-import { compactorThreads } from "./compactor-threads.ts";
-import type { NodeSettings } from "./config.ts";
-import type { NodeLogs } from "./node-logs.ts";
-import { hasLocalWorker, type LocalPlan, planLocalShard } from "./resource-plan.ts";
+import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { SPARE_THREADS, type ThreadCode } from "./thread-code.ts";
+import { hasLocalWorker, type LocalPlan, planLocalShard } from "./resource-plan.ts";
+import { settingsForAdded } from "./added-shards.ts";
+import { mappingsMemory } from "../env/disk/mappings.ts";
 
 /** A shard keeps `uncommittedBytes` of entries in memory until they are applied, within these bounds. */
 const PENDING_BYTES_MIN = 8 * 1024 * 1024;

@@ -3,11 +3,10 @@
  * then opens the ports for clients (node-ports.ts). Main thread.
  */
 import type { Identity } from "../cluster/members/identity.ts";
+import { type NodeSettings, settingsForShards } from "./config.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import type { Environment } from "../env/environment.ts";
 import { ReservingNetwork } from "../env/network/reserving-network.ts";
-import type { NodeStatus } from "../server/http/http-node.ts";
-import { type NodeSettings, settingsForShards } from "./config.ts";
 import { refuseEarlyJoins } from "./early-joins.ts";
 import { takeFirstLead } from "./first-lead.ts";
 import { firstUserOf } from "./node-access.ts";
@@ -16,6 +15,7 @@ import { NodeLogs } from "./node-logs.ts";
 import { connectionsWithin, descriptorObjection, openPorts, withPort } from "./node-ports.ts";
 import type { WorkerGroup } from "./node-shards.ts";
 import { openNetworks } from "./node-tls.ts";
+import type { NodeStatus } from "../server/http/http-node.ts";
 
 export interface RunningNode {
   /** With the sizes that follow from the directory. */

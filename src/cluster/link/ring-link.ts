@@ -7,16 +7,16 @@
  */
 import type { Worker } from "node:worker_threads";
 import { Pulse } from "../../bridge/pulse.ts";
-import { NOT_KEPT, ringFill } from "../../bridge/ring-buffer.ts";
 import { createRingPair, MainRingPort } from "../../bridge/ring-port.ts";
 import { decodeReply, decodeShard, encodeRequest, encodeShard, isLentReply } from "../../bridge/shard-codec.ts";
 import type { ShardLink, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import { IS_SPARE, type WorkerData, type WorkerShard } from "../../bridge/worker-data.ts";
+import { NOT_KEPT, ringFill } from "../../bridge/ring-buffer.ts";
+import type { NodeEvent, RingFigures } from "../../core/reports/node-figures.ts";
 import { assert } from "../../core/assert.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { ShardId } from "../../core/ids.ts";
 import type { ThreadActivity } from "../../core/progress.ts";
-import type { NodeEvent, RingFigures } from "../../core/reports/node-figures.ts";
 
 /** A worker blocks while more bytes of replies wait for room in its ring. */
 const REPLY_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
