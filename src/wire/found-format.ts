@@ -6,7 +6,7 @@
  *   hit     [key bin, expiryMs, value bin]
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { EntryInPlace, type Found, type PageBuffer, type PageEntry } from "../core/bytes/page-buffer.ts";
+import { EntryInPlace, type PageBuffer, type PageEntry } from "../core/bytes/page-buffer.ts";
 import { PackReader, packArray, packBytes, packInteger, packRange } from "./message-pack.ts";
 import { closeFields, openFields, orNil, type Packed, text, U32_MAX } from "./pack-fields.ts";
 
@@ -15,6 +15,16 @@ const FIELD_COUNT = 3;
 const FIRST_BYTE = 0x90 | FIELD_COUNT;
 
 const optionalText = orNil(text(1024 * 1024));
+
+/** One page of a query, as its client gets it. */
+export interface Found {
+  readonly type: "found";
+  readonly entries: readonly PageEntry[];
+  /** The option `after` of the next page; null if this is the last. */
+  readonly cursor: string | null;
+  /** Null if the keys were scanned. */
+  readonly index: string | null;
+}
 
 /** A page that is still encoded. It is decoded at the first use of a field, which throws PROTOCOL if it is invalid. */
 export class PackedFound implements Found {

@@ -1,13 +1,15 @@
 /** A backup has the definitions of indexes in its catalog, and none of their entries. A restore builds them again. */
-import type { SavedBucket } from "../../tools/backup/saved-buckets.ts";
+
 import { BucketIndexes } from "../../client/find/bucket-indexes.ts";
 import type { RetryingCaller } from "../../client/transport/retrying-caller.ts";
-import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
-import { outcomeOf } from "../../env/retries.ts";
-import { quoted, showDefinition } from "../../indexing/definition.ts";
-import type { Task } from "./run.ts";
-import type { ClusterLink } from "../resp/cluster-link.ts";
 import { kindName } from "../../core/bucket-kinds.ts";
+import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
+import { quoted } from "../../core/given-options.ts";
+import { outcomeOf } from "../../env/retries.ts";
+import { showDefinition } from "../../indexing/definition.ts";
+import type { SavedBucket } from "../../tools/backup/saved-buckets.ts";
+import type { ClusterLink } from "../resp/cluster-link.ts";
+import type { Task } from "./run.ts";
 import { isAccepted, kindOfPresent } from "./saved-catalog.ts";
 
 /** An older server, a bucket that is spread now, and values that break a unique index. None goes away in a retry. */

@@ -4,39 +4,41 @@
  *
  * Every command asks for the room of all its writes first, because it may not stop half-way. Shard thread.
  */
-import { isLedger, isQuorum, type KindSettings } from "../../core/bucket-kinds.ts";
+
 import { decode, encode } from "@msgpack/msgpack";
+import { isLedger, isQuorum, type KindSettings } from "../../core/bucket-kinds.ts";
 import { BUCKET_SETTINGS, isLimit, kindConflictIn, settingsWhere } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, readU32, text, utf8 } from "../../core/bytes/bytes.ts";
+import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
+import { isRecord } from "../../core/given-options.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { stampOf } from "../../core/stamp.ts";
-import { definitionsRoom, isRecord } from "../../indexing/definition.ts";
+import { definitionsRoom } from "../../indexing/definition.ts";
 import { indexesKey } from "../../indexing/upkeep-format.ts";
 import { APPEND_ONLY } from "../../keys/strings/ledger.ts";
+import { fencedBucket } from "../../record/command-format.ts";
 import { decodePack } from "../../record/decode-pack.ts";
+import { CAUSED } from "../../record/error-cause-format.ts";
 import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
+import { arrivalKey } from "../../record/system/arrival-format.ts";
+import { encodeSettings, type ShardSettings, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import {
   type BucketEntry,
   bucketKey,
   decodeBucketEntry,
-  fenceKey,
   FIRST_FREE_BUCKET,
+  fenceKey,
   NEXT_BUCKET_KEY,
   NUMBERED_BUCKETS,
   PENDING_PREFIX,
   QUOTA_PREFIX,
 } from "../../record/system/catalog-format.ts";
-import { encodeSettings, type ShardSettings, settingsKey } from "../../record/system/bucket-settings-format.ts";
-import { arrivalKey } from "../../record/system/arrival-format.ts";
 import { decodeRetirement } from "../../record/system/retirement-format.ts";
+import { keptVersions, schemaKey } from "../../record/system/schema-format.ts";
 import type { CommandContext } from "../command-context.ts";
 import { putIntoRing } from "./apply-ring.ts";
 import { placedInGroup } from "./bucket-groups.ts";
-import { keptVersions, schemaKey } from "../../record/system/schema-format.ts";
-import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
-import { fencedBucket } from "../../record/command-format.ts";
-import { CAUSED } from "../../record/error-cause-format.ts";
 
 const QUOTA_FIELDS = BUCKET_SETTINGS.filter(isLimit).map(({ field }): string => field);
 

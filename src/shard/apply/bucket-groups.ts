@@ -4,9 +4,9 @@
  * thread.
  */
 import { text, utf8 } from "../../core/bytes/bytes.ts";
+import { isRecord } from "../../core/given-options.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { MAX_STAMP } from "../../core/stamp.ts";
-import { isRecord } from "../../indexing/definition.ts";
 import { BUCKET_PREFIX, type BucketEntry, decodeBucketEntry } from "../../record/system/catalog-format.ts";
 import { ShardIterator } from "../reads/shard-iterator.ts";
 import { keyRange } from "../store/key-range.ts";

@@ -1,12 +1,14 @@
 /** Compares the entries of indexes with the values, in the tables of a shard that is not in use. */
 import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
-import { companionId, COMPANIONS, pageSpaceOf } from "../../core/companions.ts";
+import { COMPANIONS, companionId, pageSpaceOf } from "../../core/companions.ts";
+import { quoted } from "../../core/given-options.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { MAX_STAMP, stampMs, stampOf } from "../../core/stamp.ts";
 import { keyLabel } from "../../core/text/shown-bytes.ts";
+import type { Tree } from "../../engine/lsm/tree.ts";
 import { type AuditAnswer, auditStep } from "../../indexing/audit.ts";
-import { type IndexDefinition, quoted } from "../../indexing/definition.ts";
+import type { IndexDefinition } from "../../indexing/definition.ts";
 import {
   detached,
   type HashFields,
@@ -14,14 +16,13 @@ import {
   type Range,
   type Rows,
   type Space,
-  type Version,
   storedValue,
+  type Version,
 } from "../../indexing/rows.ts";
 import { bucketOfKey, decodeIndexes } from "../../indexing/upkeep-format.ts";
 import { pageKey } from "../../record/collections/page-format.ts";
-import { isVisible } from "../../record/version.ts";
 import { storedHash } from "../../record/collections/stored-hash.ts";
-import type { Tree } from "../../engine/lsm/tree.ts";
+import { isVisible } from "../../record/version.ts";
 import type { Check } from "./check.ts";
 
 const CUT_BY_FLUSH = "the tables may end inside a write; start the node, run FLUSH, stop it and verify again";

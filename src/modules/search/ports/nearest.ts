@@ -10,31 +10,29 @@
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import { bytesOfString } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import { countOf, optionsOf, quoted } from "../../../core/given-options.ts";
 import { isRawNumber } from "../../../core/text/exact-json.ts";
+import { shardsOf } from "../../../core/token-table.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import {
   commonPrefixes,
-  countOf,
   covers,
   type IndexDefinition,
   type IndexField,
-  optionsOf,
   parsePrefixes,
   pathText,
-  quoted,
 } from "../../../indexing/definition.ts";
 import { type IndexPart, partsOf, VECTOR, WIDE } from "../../../indexing/entry-format.ts";
 import { type IndexAnswer, isUnready, type NearestQuery } from "../../../indexing/index-reads.ts";
 import { compareHits, type NearestRequest, type NearHit, type WalkStep } from "../../../indexing/nearest-step.ts";
-import { indexAdvice, LIMIT_MAX, planQuery, usableIndexes } from "../query/planner.ts";
-import { PAGE_BYTES_MAX } from "../query/query-run.ts";
 import { rangeOfPrefix } from "../../../indexing/rows.ts";
 import type { ScanEntry } from "../../../record/result.ts";
+import { NodeIndexes } from "../node.ts";
+import { indexAdvice, LIMIT_MAX, planQuery, usableIndexes } from "../query/planner.ts";
+import { PAGE_BYTES_MAX } from "../query/query-run.ts";
 import { readingTask } from "./queries.ts";
 import { checkPaths } from "./samples.ts";
-import { type Requester, checkFilter, performing, readShards, unreadyError, withDefinitions } from "./shard-reads.ts";
-import { shardsOf } from "../../../core/token-table.ts";
-import { NodeIndexes } from "../node.ts";
+import { checkFilter, performing, type Requester, readShards, unreadyError, withDefinitions } from "./shard-reads.ts";
 
 const OPTIONS = ["field", "vector", "k", "where", "prefix", "index", "keysOnly", "efSearch"];
 const DEFAULT_K = 10;

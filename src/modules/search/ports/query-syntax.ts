@@ -12,9 +12,10 @@
  */
 import { text, viewOf } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
+import { quoted } from "../../../core/given-options.ts";
 import { parseExact } from "../../../core/text/exact-json.ts";
+import type { IndexField } from "../../../indexing/definition.ts";
 import { LIMIT_MAX } from "../query/planner.ts";
-import { type IndexField, quoted } from "../../../indexing/definition.ts";
 
 const DEPTH_MAX = 64;
 /** The conditions are counted here too, so that a long query is refused before all of it is translated. */

@@ -1,6 +1,6 @@
 /** Reads the arguments of FT.CREATE and FT.SEARCH. Unknown options are refused by name. */
 import { invalidArgument } from "../../../core/errors.ts";
-import { quoted } from "../../../indexing/definition.ts";
+import { quoted } from "../../../core/given-options.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { boundOf, type Where } from "./query-syntax.ts";
 

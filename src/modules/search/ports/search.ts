@@ -1,24 +1,25 @@
 /** Runs FT.SEARCH as a query, and shapes its reply as Redis does. Main thread only. */
-import { bytesOfString, byteString, text } from "../../../core/bytes/bytes.ts";
+import { byteString, bytesOfString, text } from "../../../core/bytes/bytes.ts";
+import { QUOTE } from "../../../core/bytes/json-text.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import { quoted } from "../../../core/given-options.ts";
 import { catching, type Waiting } from "../../../core/waiting.ts";
-import { type IndexDefinition, type IndexField, quoted } from "../../../indexing/definition.ts";
-import { sortedBy } from "../query/filter.ts";
+import type { IndexDefinition, IndexField } from "../../../indexing/definition.ts";
 import { fieldsOfHit, HashDocument, type HitFields, hashFieldOf } from "../../../indexing/hash-document.ts";
 import { type Document, documentOf } from "../../../indexing/json-document.ts";
-import { LIMIT_MAX } from "../query/planner.ts";
 import { ABOVE_ALL, MISSING } from "../../../indexing/value-format.ts";
-import { QUOTE } from "../../../core/bytes/json-text.ts";
 import { parseQuery, type Segment } from "../../../keys/json/path-query.ts";
 import { PathSearch, SearchBudget } from "../../../keys/json/path-search.ts";
 import type { ConnectedClient } from "../../../server/command-api/command-client.ts";
 import { mapOf, type ReplyValue, writeReply } from "../../../server/command-api/replies.ts";
+import { sortedBy } from "../query/filter.ts";
+import { LIMIT_MAX } from "../query/planner.ts";
 import { nearest } from "./nearest.ts";
 import { countFound, find } from "./queries.ts";
-import { checkPaths } from "./samples.ts";
-import type { Requester } from "./shard-reads.ts";
 import { type Knn, parseSearchQuery, typeName, type Where } from "./query-syntax.ts";
+import { checkPaths } from "./samples.ts";
 import type { Returned, SearchArguments } from "./search-arguments.ts";
+import type { Requester } from "./shard-reads.ts";
 
 /** A graph answers only after its build. KNN waits so long for that, while other queries read the keys meanwhile. */
 const BUILD_WAIT_MS = 30_000;

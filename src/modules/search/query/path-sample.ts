@@ -3,7 +3,8 @@
  * `$.chunks[*].v` works while each document has one chunk, and `$.tags.*` while the tags are an array. Any thread.
  */
 import { OPEN_BRACE } from "../../../core/bytes/json-text.ts";
-import { type IndexField, quoted } from "../../../indexing/definition.ts";
+import { quoted } from "../../../core/given-options.ts";
+import type { IndexField } from "../../../indexing/definition.ts";
 import { type JsonDocument, LISTED_VALUES_MAX } from "../../../indexing/json-document.ts";
 import { OBJECT } from "../../../indexing/value-format.ts";
 

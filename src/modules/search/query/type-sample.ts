@@ -2,7 +2,8 @@
  * Finds the fields of an index in which most values have another type than it declares. A sample is read each time, so
  * the warning ends when the values are corrected. Any thread.
  */
-import { type IndexDefinition, type IndexField, quoted } from "../../../indexing/definition.ts";
+import { quoted } from "../../../core/given-options.ts";
+import type { IndexDefinition, IndexField } from "../../../indexing/definition.ts";
 import { ENTRIES_MAX, tagOf } from "../../../indexing/entry-format.ts";
 import type { IndexQuery } from "../../../indexing/index-reads.ts";
 import { borrowedDocument, type JsonDocument } from "../../../indexing/json-document.ts";
