@@ -1,0 +1,62 @@
+/**
+ * One plan of a query that is under way. A driver takes its rounds of steps, and hands the answers back. There are two
+ * drivers: first-steps.ts reads shards on its own thread, and plan-race.ts waits for their answers. Any thread.
+ */
+import { assert } from "../../../core/assert.ts";
+import { isUnready, type Unready } from "../../../indexing/index-reads.ts";
+import type { Plan, QueryAnswer } from "../../../indexing/query-types.ts";
+import { cursorAt, type IndexPlan, type Query, RACE_VISITS_FIRST } from "./planner.ts";
+import { type Page, runQuery, type ShardStep } from "./query-run.ts";
+
+/** The end of a run. */
+export interface Answered {
+  readonly page: Page;
+  readonly plan: Plan;
+  /** The option `after` of the next page; null if this is the last. */
+  readonly cursor: string | null;
+  /** Null if the keys were scanned. */
+  readonly index: string | null;
+}
+
+/** Bounds the first steps of each plan, besides the node's own bound. Rivals begin with short steps. */
+export function firstVisitsMax({ rival }: Query): number {
+  return rival ? RACE_VISITS_FIRST : Number.POSITIVE_INFINITY;
+}
+
+export class PlanRun {
+  readonly planned: IndexPlan;
+  readonly #rounds: ReturnType<typeof runQuery>;
+  #next: IteratorResult<readonly ShardStep[], Page>;
+
+  constructor(planned: IndexPlan, shards: readonly number[], query: Query) {
+    this.planned = planned;
+    this.#rounds = runQuery(planned.plan, shards, query);
+    this.#next = this.#rounds.next([]);
+  }
+
+  get isDone(): boolean {
+    return this.#next.done === true;
+  }
+
+  /** The steps of the next round. */
+  get steps(): readonly ShardStep[] {
+    assert(this.#next.done !== true, "a run that is done takes no step");
+    return this.#next.value;
+  }
+
+  /** Takes the answers to `steps`. If a shard cannot use the index, it returns that answer and does not advance. */
+  take(answers: readonly (QueryAnswer | Unready)[]): Unready | undefined {
+    assert(answers.length === this.steps.length, "each step of a round has one answer");
+    const unready = answers.find(isUnready);
+    if (unready === undefined) this.#next = this.#rounds.next(answers as readonly QueryAnswer[]);
+    return unready;
+  }
+
+  result(): Answered {
+    assert(this.#next.done === true, "only a run that is done has a page");
+    const { plan, index } = this.planned;
+    const page = this.#next.value;
+    const cursor = page.hasMore ? cursorAt(plan, page.hits.at(-1)!.position) : null;
+    return { page, plan, cursor, index: index?.name ?? null };
+  }
+}
