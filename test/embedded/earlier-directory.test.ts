@@ -181,3 +181,19 @@ test("an index from before marks of stale entries keeps its cursors, and its cou
   await orders.indexes.create("byUser", definition);
   expect(await count()).toMatchObject({ value: 4, lookUpCount: 0 });
 });
+
+// A node with eight cores wrote it, and was killed while a client's session was open.
+test("a directory from before groups keeps its spread bucket, and begins a new one in shard 0", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-5cd8bc82.tar.gz")).bytes()).extract(path);
+  await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
+  const { database } = server;
+  const numbers = [0, 1, 2, 3, 4, 5, 6, 7];
+  expect(await database.bucket("orders").getMany(numbers.map((n) => `o${n}`))).toEqual(numbers);
+  expect(await database.bucket("members").increment("n")).toBe(4);
+  await database.buckets.create("fresh");
+  await database.buckets.create("grouped", { group: "app" });
+  const places = Object.fromEntries((await database.buckets.list()).map((bucket) => [bucket.name, bucket]));
+  expect(places).toMatchObject({ orders: { width: 4 }, fresh: { width: 1 }, grouped: { group: "app", shard: 0 } });
+});
