@@ -1,4 +1,4 @@
-# From the root of the repository: docker build -f deploy/docker/Dockerfile -t envelopedb:0.9.0 .
+# From the root of the repository: docker build -f deploy/docker/Dockerfile -t envelopedb:0.10.0 .
 FROM oven/bun:1.4.4-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates curl \
