@@ -2,14 +2,14 @@
  * Shares the free space of a node's disk among the snapshots that its shards fetch. A snapshot frees the old data of
  * its shard only when it is complete, so snapshots that together exceed the free space would block each other.
  *
- * A shard fetches only with a *turn*, which reserves the bytes that it lacks. Any number of shards have a turn if the
- * space suffices. The others ask again with each offer. A turn outlasts interruptions and changes of the leader,
+ * A shard fetches only with a *reservation* of the bytes that it lacks. Any number of shards have one if the space
+ * suffices. The others ask again with each offer. A reservation outlasts interruptions and changes of the leader,
  * because the received files stay. But if no snapshot advances for a while, the shard that has waited longest takes the
- * turns and the files of others. Main thread only.
+ * reservations and the files of others. Main thread only.
  *
  * Invariants:
- * - When a turn is given, the bytes that all turns lack fit into the free space. A shard that displaces others counts
- *   their files as free. If other files take that space, the turn ends with its shard's next offer.
+ * - When a reservation is made, all reserved bytes fit into the free space. A shard that displaces others counts their
+ *   files as free. If other files take that space, the reservation ends with its shard's next offer.
  * - A snapshot that is no larger than the data it replaces waits only for space.
  * - A larger one takes space for good, so it also waits for the shards that it would leave without room. It waits for
  *   `ASKING_MS` at most if they have no offer, and otherwise until no snapshot has advanced for `GIVE_UP_MS`.
@@ -28,14 +28,14 @@ const NEVER = Number.NEGATIVE_INFINITY;
 /** A shard that may fetch snapshots. */
 export interface RoomUser {
   readonly questions: Pick<ShardQuestions, "ask" | "tell">;
-  /** Its fetch must end, because it has lost its turn. */
+  /** Its fetch must end, because it has lost its reservation. */
   displaced(): void;
 }
 
 /** What is known of one shard. */
 class Share {
   readonly user: RoomUser;
-  hasTurn = false;
+  hasReservation = false;
   /** The size of the snapshot that it was last offered. */
   wantedBytes = 0;
   /** The received files of a snapshot. */
@@ -44,7 +44,7 @@ class Share {
   presentBytes = 0;
   measuredMs = NEVER;
   askedMs = NEVER;
-  /** Since when it has been asking without a turn. */
+  /** Since when it has been asking without a reservation. */
   waitingMs = NEVER;
 
   constructor(user: RoomUser) {
@@ -56,7 +56,7 @@ class Share {
   }
 
   get reservedBytes(): number {
-    return this.hasTurn ? this.missingBytes : 0;
+    return this.hasReservation ? this.missingBytes : 0;
   }
 }
 
@@ -65,7 +65,7 @@ export class SnapshotRoom {
   readonly #stalledMs: number;
   readonly #askingMs: number;
   readonly #shares = new Map<number, Share>();
-  /** When a snapshot last advanced, or a turn began. */
+  /** When a snapshot last advanced, or a reservation was made. */
   #movedMs = NEVER;
 
   constructor(clock: Clock, timeoutFactor: number) {
@@ -78,7 +78,7 @@ export class SnapshotRoom {
     this.#shares.set(shard, new Share(user));
   }
 
-  /** Asks for a turn for the snapshot of this description. `done` gets null, or the reason why the shard must wait. */
+  /** Reserves room for the snapshot of this description. `done` gets null, or the reason why the shard must wait. */
   claim(shard: number, description: Uint8Array, done: (obstacle: string | null) => void): void {
     const own = this.#shares.get(shard)!;
     const staleMs = this.#clock.monotonicMs() - this.#askingMs;
@@ -122,10 +122,10 @@ export class SnapshotRoom {
     const others = this.#othersThan(own);
     const unreservedBytes = roomBytes - sum(others, "reservedBytes");
     const lackingBytes = own.missingBytes - unreservedBytes;
-    // Other files may have taken the room of a turn. But those of a displaced shard need a moment to go.
-    if (own.hasTurn && (lackingBytes <= 0 || nowMs - this.#movedMs < this.#askingMs)) return null;
+    // Other files may have taken the reserved room. But those of a displaced shard need a moment to go.
+    if (own.hasReservation && (lackingBytes <= 0 || nowMs - this.#movedMs < this.#askingMs)) return null;
     if (!this.#isWaiting(own)) own.waitingMs = nowMs;
-    own.hasTurn = false;
+    own.hasReservation = false;
     own.askedMs = nowMs;
     const isStalled = nowMs - Math.max(this.#movedMs, own.waitingMs) >= this.#stalledMs;
     if (lackingBytes > 0) {
@@ -134,7 +134,7 @@ export class SnapshotRoom {
       displace(others, lackingBytes);
     } else if (!isStalled && others.some((other) => this.#goesFirst(other, own, roomBytes, unreservedBytes)))
       return "the snapshot would leave no room for that of another shard, which goes first";
-    own.hasTurn = true;
+    own.hasReservation = true;
     this.#movedMs = nowMs;
     return null;
   }
@@ -146,7 +146,7 @@ export class SnapshotRoom {
    */
   #goesFirst(other: Share, own: Share, roomBytes: number, unreservedBytes: number): boolean {
     const grownBytes = own.wantedBytes - own.presentBytes;
-    if (grownBytes <= 0 || other.hasTurn) return false;
+    if (grownBytes <= 0 || other.hasReservation) return false;
     const isHindered = (byteCount: number): boolean =>
       byteCount > unreservedBytes - grownBytes && (byteCount <= roomBytes || unreservedBytes < roomBytes);
     const expectedBytes = Math.min(roomBytes, other.presentBytes + own.wantedBytes);
@@ -163,8 +163,8 @@ export class SnapshotRoom {
     return fitting.sort((a, b) => a.waitingMs - b.waitingMs)[0];
   }
 
-  #isWaiting({ hasTurn, askedMs }: Share): boolean {
-    return !hasTurn && this.#clock.monotonicMs() - askedMs < this.#askingMs;
+  #isWaiting({ hasReservation, askedMs }: Share): boolean {
+    return !hasReservation && this.#clock.monotonicMs() - askedMs < this.#askingMs;
   }
 
   #othersThan(own: Share): Share[] {
@@ -179,7 +179,7 @@ function displace(shares: readonly Share[], byteCount: number): void {
     const freedBytes = share.heldBytes + share.reservedBytes;
     if (lackingBytes <= 0 || freedBytes === 0) continue;
     lackingBytes -= freedBytes;
-    share.hasTurn = false;
+    share.hasReservation = false;
     share.heldBytes = 0;
     share.askedMs = NEVER;
     share.user.displaced();

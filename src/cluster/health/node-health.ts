@@ -5,7 +5,7 @@
 import { at } from "../../core/assert.ts";
 import { NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
-import { lagReportOf, type ShardLag, withoutWaitsForTurns } from "../../core/reports/lag-report.ts";
+import { lagReportOf, type ShardLag, withoutWaitsForReservations } from "../../core/reports/lag-report.ts";
 import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
 import { type Configuration, NO_MEMBERS } from "../../raft/configuration.ts";
 import { majorityOf } from "../../raft/quorum.ts";
@@ -239,7 +239,7 @@ export class NodeHealth implements Subsystem {
     const reported = this.#connected.flatMap((node) =>
       (this.#gossip.reportOf(node)?.lags ?? []).filter(({ shard }) => this.#node.lanes[shard]?.leader === node),
     );
-    return withoutWaitsForTurns([...this.lags, ...reported].filter(({ node }) => node === member));
+    return withoutWaitsForReservations([...this.lags, ...reported].filter(({ node }) => node === member));
   }
 
   /** The shards with their leaders and voters, as far as this node knows. */

@@ -28,8 +28,8 @@ export interface WantedLock extends BucketKey {
   readonly isExclusive: boolean;
   /** Set for the lock on a range. Then `key` is the prefix that all its keys have, which decides the right to lock. */
   readonly range?: KeyRange;
-  /** The range is a turn (query-spans.ts). It has no keys of the bucket, and needs no right. */
-  readonly isTurn?: boolean;
+  /** It is a span lock (query-spans.ts). Its range has no keys of the bucket, and needs no right. */
+  readonly isSpanLock?: boolean;
 }
 
 interface ShardKeys {
@@ -131,13 +131,13 @@ export class LockSet {
     yield* runAll(unknown.map((name) => coordinator.buckets.lookUp(name)));
     const calls: ShardKeys[] = [];
     const open = new Map<number, ShardKeys>();
-    for (const { bucket, key, isExclusive, range, isTurn = false } of locks) {
+    for (const { bucket, key, isExclusive, range, isSpanLock = false } of locks) {
       const ref = raftBucket(this.#host, bucket);
-      const id = isTurn ? companionId(COMPANIONS.index, ref.id) : ref.id;
+      const id = isSpanLock ? companionId(COMPANIONS.index, ref.id) : ref.id;
       const name = range === undefined ? lockName(id, key) : rangeLockName(id, range);
-      // Keys are placed by their hashes, so a range lies in every shard of its bucket. Turns meet in the first one.
+      // Keys are placed by their hashes, so a range lies in every shard of its bucket. Span locks meet in the first.
       const shards = range === undefined ? [node.tokens.shardOf(ref, key, 0, key.length)] : shardsOf(ref);
-      for (const shard of isTurn ? shards.slice(0, 1) : shards) {
+      for (const shard of isSpanLock ? shards.slice(0, 1) : shards) {
         let call = open.get(shard);
         if (call === undefined || call.keys.length === KEYS_OF_CALL_MAX) {
           call = { shard, keys: [] };

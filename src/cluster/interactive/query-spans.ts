@@ -2,7 +2,7 @@
  * The spans (indexing/span-format.ts) that the queries of one attempt have covered. At the commit, their documents
  * become ordinary conditions, which fail if one has changed, left or expired. The span itself fails if one has entered.
  *
- * Commits whose spans overlap take *turns*, which are locks on ranges of entries. They only give progress. Main thread
+ * Commits whose spans overlap take *span locks*, which lock ranges of entries. They only give progress. Main thread
  * only.
  */
 import { bytesOfString, utf8 } from "../../core/bytes/bytes.ts";
@@ -19,8 +19,8 @@ import type { WantedLock } from "./lock-set.ts";
 
 /** The memory of a range besides its bounds. */
 const RANGE_BYTES = 96;
-/** Further ranges of a span get no turn. Equal queries still meet in the first ones. */
-const TURNS_OF_SPAN_MAX = 16;
+/** Further ranges of a span get no lock. Equal queries still meet in the first ones. */
+const LOCKS_OF_SPAN_MAX = 16;
 
 /** Returns false to end the walk. */
 type Take = (key: Uint8Array, stamp: Stamp) => boolean;
@@ -52,10 +52,10 @@ export class QuerySpans {
   }
 
   /**
-   * Only queries with the same prefixes share turns, so tenants never wait for each other. A user who may not lock
-   * those keys shares them with no other user. `isWritten` tells whether the attempt may write to a bucket.
+   * Only queries with the same prefixes share span locks, so tenants never wait for each other. A user who may not
+   * lock those keys shares them with no other user. `isWritten` tells whether the attempt may write to a bucket.
    */
-  turns({ mayLock, owner }: TransactionOptions, isWritten: (bucket: string) => boolean): WantedLock[] {
+  spanLocks({ mayLock, owner }: TransactionOptions, isWritten: (bucket: string) => boolean): WantedLock[] {
     return [...this.#spans.values()].flatMap(({ bucket: { name: bucket }, head, prefixes, ranges }) => {
       const isShared = prefixes.every((prefix) => mayLock(bucket, bytesOfString(prefix)));
       const users = utf8(JSON.stringify([prefixes, head, isShared ? null : owner]));
@@ -63,10 +63,10 @@ export class QuerySpans {
       const whole = keyBounds(utf8(`${scope}/`), null, null);
       const boundAt = (bound: string): Uint8Array => bytesOfString(`${scope}/${bound}`);
       return unionOfRanges(ranges)
-        .slice(0, TURNS_OF_SPAN_MAX)
+        .slice(0, LOCKS_OF_SPAN_MAX)
         .map(({ low, high }) => {
           const range = { low: boundAt(low), high: high === "" ? whole.high : boundAt(high) };
-          return { bucket, key: range.low, range, isExclusive: isWritten(bucket), isTurn: true };
+          return { bucket, key: range.low, range, isExclusive: isWritten(bucket), isSpanLock: true };
         });
     });
   }

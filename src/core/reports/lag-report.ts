@@ -69,10 +69,10 @@ export function showShards(shards: readonly number[]): string {
 }
 
 /**
- * A member with little room fetches its snapshots in turns, which their leaders do not know. So while one advances,
- * those that have not begun are not hindered. `lags` are those of one member.
+ * A member with little room reserves it for some snapshots at a time, which their leaders do not know. So while one
+ * advances, those that have not begun are not hindered. `lags` are those of one member.
  */
-export function withoutWaitsForTurns(lags: readonly ShardLag[]): readonly ShardLag[] {
+export function withoutWaitsForReservations(lags: readonly ShardLag[]): readonly ShardLag[] {
   if (!lags.some(({ fetchedBytes = 0, cause }) => fetchedBytes > 0 && cause === undefined)) return lags;
   return lags.map((lag) => {
     const { cause, ...waiting } = lag;

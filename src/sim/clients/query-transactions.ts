@@ -56,7 +56,7 @@ class SeatClients {
     while (!this.#auditor.tasks.isClosing) yield working((node) => this.#repeat(node));
   }
 
-  /** A repeated attempt begins with the turns of the last. */
+  /** A repeated attempt begins with the span locks of the last. */
   *#repeat(node: Coordinator): Waiting {
     let open = node.interactive.begin(OPTIONS);
     for (let attempt = 1; ; attempt++) {

@@ -1,4 +1,4 @@
-/** A member with room for only some of its snapshots fetches them in turns. Links and disks are simulated. */
+/** A member with room for only some of its snapshots fetches them one after the other. Links and disks are simulated. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { TokenTable } from "../../../src/core/token-table.ts";
@@ -81,7 +81,7 @@ test("with room for all, the snapshots are fetched at once", () => {
   expect(installedCount(cluster)).toBe(0);
 });
 
-test("a member whose shards wait long for their turns counts as catching up", () => {
+test("a member whose shards wait long for their reservations counts as catching up", () => {
   const cluster = behind([100, 100, 100]);
   giveRoomFor(cluster, 130, 30);
   const causes = [];
@@ -99,7 +99,7 @@ test("a member is said to lack room once no snapshot fits", () => {
   expect(installedCount(cluster)).toBe(1);
 });
 
-test("the turn continues with the next leader when the first one dies", () => {
+test("the reservation continues with the next leader when the first one dies", () => {
   const cluster = behind([100, 100, 100]);
   giveRoomFor(cluster, 130);
   cluster.until(() => Math.max(...piecesOf(cluster)) >= 8);
@@ -107,21 +107,24 @@ test("the turn continues with the next leader when the first one dies", () => {
   cluster.until(() => installedCount(cluster) === 3, 120_000);
 });
 
-test.each([1, 2])("%d snapshots whose leader sends no more pieces lose their turn and their files", (stalledCount) => {
-  const cluster = behind([100, 100, 100]);
-  giveRoomFor(cluster, 130);
-  cluster.until(() => Math.max(...piecesOf(cluster)) >= 8);
-  const holder = piecesOf(cluster).findIndex((count) => count >= 8);
-  let isStalled = true;
-  for (const shard of [holder, (holder + 1) % 3].slice(0, stalledCount)) {
-    const { catchUp } = cluster.first.lanes[shard].group;
-    const answer = catchUp.snapshotAsked.bind(catchUp);
-    catchUp.snapshotAsked = (from, ask, give) => (isStalled && ask.piece !== null) || answer(from, ask, give);
-  }
-  cluster.until(() => installedCount(cluster) === 3 - stalledCount, 120_000);
-  isStalled = false;
-  cluster.until(() => installedCount(cluster) === 3, 120_000);
-});
+test.each([1, 2])(
+  "%d snapshots whose leader sends no more pieces lose their reservation and their files",
+  (stalledCount) => {
+    const cluster = behind([100, 100, 100]);
+    giveRoomFor(cluster, 130);
+    cluster.until(() => Math.max(...piecesOf(cluster)) >= 8);
+    const holder = piecesOf(cluster).findIndex((count) => count >= 8);
+    let isStalled = true;
+    for (const shard of [holder, (holder + 1) % 3].slice(0, stalledCount)) {
+      const { catchUp } = cluster.first.lanes[shard].group;
+      const answer = catchUp.snapshotAsked.bind(catchUp);
+      catchUp.snapshotAsked = (from, ask, give) => (isStalled && ask.piece !== null) || answer(from, ask, give);
+    }
+    cluster.until(() => installedCount(cluster) === 3 - stalledCount, 120_000);
+    isStalled = false;
+    cluster.until(() => installedCount(cluster) === 3, 120_000);
+  },
+);
 
 test("interrupted snapshots that fill the disk make way for one of them", () => {
   const cluster = behind([100, 100, 100]);
@@ -132,7 +135,7 @@ test("interrupted snapshots that fill the disk make way for one of them", () => 
   cluster.until(() => installedCount(cluster) === 3, 120_000);
 });
 
-test("snapshots that have begun together take turns when the disk fills up", () => {
+test("snapshots that have begun together continue one after the other when the disk fills up", () => {
   const cluster = behind([100, 100, 100]);
   giveRoomFor(cluster, 1000);
   cluster.until(() => Math.min(...piecesOf(cluster)) >= 6);

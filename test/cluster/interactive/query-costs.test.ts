@@ -1,4 +1,4 @@
-/** What the commit after a query waits for and reads: its turns, its locks, and the walk over its spans. */
+/** What the commit after a query waits for and reads: its span locks, its other locks, and the walk over its spans. */
 import { expect, spyOn, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
 import { Attempt } from "../../../src/cluster/commit/attempt.ts";
@@ -50,8 +50,8 @@ function addCounted(db, where: object, key: string, owner = "ann", options = {})
   });
 }
 
-/** Returns when the second attempt of a transaction holds the turns of its query, until `end` is called. */
-async function holdTurn(db, where: object, key: string, intrude: () => Promise<unknown>) {
+/** Returns when the second attempt of a transaction holds the span locks of its query, until `end` is called. */
+async function holdSpanLocks(db, where: object, key: string, intrude: () => Promise<unknown>) {
   const [begun, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const ended = db.transaction(async (tx) => {
     if (tx.attempt > 1) {
@@ -80,10 +80,12 @@ async function untilOneWaits(address: string, login?: string): Promise<void> {
 test.each([
   ["in", { in: ["ann", "cy"] }, { in: ["bob", "dan"] }, { in: ["bob", "cy"] }],
   ["startsWith", { startsWith: "an" }, { startsWith: "ao" }, { startsWith: "a" }],
-])("commits with %s take turns only if their ranges overlap", async (_, held, apart, overlapping) => {
+])("commits with %s wait for each other only if their ranges overlap", async (_, held, apart, overlapping) => {
   await using db = await openProjects();
   const { client: address } = await db.serve({ client: "127.0.0.1:0" });
-  const holder = await holdTurn(db, { owner: held }, "held", () => db.bucket("projects").put("x", { owner: "ann" }));
+  const holder = await holdSpanLocks(db, { owner: held }, "held", () =>
+    db.bucket("projects").put("x", { owner: "ann" }),
+  );
   expect(await addCounted(db, { owner: apart }, "apart", "zoe")).toBe(1);
   const waiting = addCounted(db, { owner: overlapping }, "overlapping");
   await untilOneWaits(address);
@@ -94,14 +96,14 @@ test.each([
 longTest.each([
   ["on their prefixes", ["a", "b"].map((name) => `GRANT projects ${name}/* read,write`)],
   ["to read all", ["a", "b"].map((name) => `GRANT projects * read GRANT projects ${name}/* read,write`)],
-])("tenants with rights %s get turns, and none waits for another's", async (_, grants) => {
+])("tenants with rights %s get span locks, and none waits for another's", async (_, grants) => {
   await using host = await openProjects();
   await using served = await tenants(host, ...grants);
   const [a, b] = served.users;
   const where = { owner: "ann" };
   const attempts = await Promise.all(Array.from({ length: 30 }, (_, at) => addCounted(a, where, `a/${at}`)));
   expect(Math.max(...attempts)).toBeLessThanOrEqual(4);
-  const holder = await holdTurn(a, where, "a/held", () => a.bucket("projects").put("a/x", where));
+  const holder = await holdSpanLocks(a, where, "a/held", () => a.bucket("projects").put("a/x", where));
   expect(await addCounted(b, where, "b/1")).toBe(1);
   const waiting = addCounted(a, where, "a/next");
   await untilOneWaits(served.address, ROOT);
