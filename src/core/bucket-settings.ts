@@ -435,7 +435,9 @@ export function parseSettings(given: GivenSettings): Partial<BucketSettings> | s
     if (text === undefined) continue;
     const row = BUCKET_SETTINGS.find((known) => known.name === name);
     if (row === undefined) return `this build has no bucket setting ${JSON.stringify(name)}`;
-    const value = typeof text === "object" ? null : row.type.parse(String(text));
+    // The `false` of `isPremium && "fast"` would be a valid name.
+    const isText = typeof text !== "object" && (typeof text !== "boolean" || row.type !== GROUP);
+    const value = isText ? row.type.parse(String(text)) : null;
     if (value === null) return `${name} is ${row.type.syntax}`;
     settings[row.field] = value;
   }

@@ -115,7 +115,8 @@ export function peerFigures({ coordinator, groups }: NodeCore["node"]): readonly
 function placeFigures({ buckets, status }: Coordinator): Pick<NodeFigures, "places" | "hasShardsFromCores"> {
   const { shardCount, hasShardsFromCores } = status;
   if (shardCount === 1) return {};
-  const places = buckets.list().flatMap((bucket) => {
+  const oldestFirst = buckets.list().toSorted((a, b) => a.seed - b.seed);
+  const places = oldestFirst.flatMap((bucket) => {
     const { name, shard, settings } = bucket;
     if (isQuorum(settings) || (shard === null && settings.group === "")) return [];
     return {

@@ -75,3 +75,9 @@ def test_the_first_errors_name_their_remedy(db, bucket):
         db.bucket("0").watch()
     with pytest.raises(errors.InvalidArgumentError, match='"room": "string"'):
         bucket.create_index("i", ["room"])
+
+
+@pytest.mark.parametrize("group", [None, False])
+def test_a_missing_group_is_not_taken_for_a_name(db, group):
+    with pytest.raises(errors.InvalidArgumentError, match="group is a name"):
+        db.create_bucket("no-group", group=group)

@@ -301,6 +301,13 @@ export class NodeGrowth implements Growth {
   }
 
   #leftBucket(bucket: BucketRef, shardCount: number): LeftBucket {
+    const keyCount = this.#keyCountOf(bucket);
+    const { group, placement } = bucket.settings;
+    // The plan suggests no move that would separate a group.
+    if (group && placement === "single") {
+      const reason = `'${bucket.name}' belongs to the group ${group}, and lies in shard ${bucket.shard}`;
+      return { bucket: bucket.name, keyCount, reason, move: null };
+    }
     const target = widening(bucket, this.#node.health.wantsSlots);
     const refusal = moveRefusal(bucket, target, shardCount);
     const last = { kind: "shard", shard: shardCount - 1 } as const;
@@ -308,7 +315,6 @@ export class NodeGrowth implements Growth {
     const lost = move === null ? null : lostPast(bucket);
     const single = `'${bucket.name}' has the placement single, and lies in shard ${bucket.shard}`;
     const reason = isWidened(bucket, shardCount) ? lost! : [refusal ?? single, lost ?? []].flat().join("; ");
-    const keyCount = this.#keyCountOf(bucket);
     return { bucket: bucket.name, keyCount, reason, move, ...(lost !== null && { needsForgetPast: true }) };
   }
 

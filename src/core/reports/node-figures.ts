@@ -137,7 +137,7 @@ export interface NodeFigures {
   readonly shards: readonly ShardFigures[];
   /** The last estimates of the buckets, over all shards of the cluster. Older releases do not report them. */
   readonly keys?: readonly { readonly bucket: string; readonly keys: number; readonly expiring: number }[];
-  /** Absent with one shard, and in older releases. */
+  /** The oldest bucket comes first. Absent with one shard, and in older releases. */
   readonly places?: readonly PlaceFigures[];
   /** The shards were not asked for, so new buckets begin in shard 0. Older releases do not report it. */
   readonly hasShardsFromCores?: true;

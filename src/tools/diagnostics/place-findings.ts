@@ -27,7 +27,7 @@ export function busyBucketAdvice(
   if (busiest === undefined) return null;
   const { bucket, group, moves } = busiest;
   const subject = `The bucket '${bucket}' has the most requests there`;
-  const move = `BUCKET MOVE ${/^[\w.:-]+$/.test(bucket) ? bucket : JSON.stringify(bucket)}`;
+  const move = moveOf(bucket);
   if (moves === "none")
     return `${subject}, and cannot move. Move other buckets with BUCKET MOVE NAME SHARD ${shards.idle}`;
   if (moves === "shard")
@@ -46,14 +46,22 @@ export function groupFindings(figures: Figures): Finding[] {
       byShard,
       ([shard, some]) => `${namesOf(some)} in ${shard === null ? "several shards" : `shard ${shard}`}`,
     );
-    const target = (members.find(({ moves }) => moves === "none") ?? members.find(({ shard }) => shard !== null))
-      ?.shard;
-    return warning(
-      null,
-      `The group ${group} lies apart: ${parts.join("; ")}.`,
-      `Transactions over its buckets are slower. Bring them together with BUCKET MOVE NAME SHARD ${target ?? 0}`,
-    );
+    const advice = `Transactions over its buckets are slower. ${reunion(members)}`;
+    return warning(null, `The group ${group} lies apart: ${parts.join("; ")}.`, advice);
   });
+}
+
+/** The buckets should join one that cannot move, or else the oldest, where new buckets go too. */
+function reunion(members: readonly PlaceFigures[]): string {
+  const anchor = members.find(({ moves }) => moves === "none") ?? members.find(({ shard }) => shard !== null);
+  const target = anchor?.shard ?? 0;
+  const stray = members.find(({ shard, moves }) => shard !== target && moves !== "none");
+  if (stray === undefined) return "They cannot move, so only a restore of a backup brings them together";
+  return `Bring them together, as with ${moveOf(stray.bucket)} SHARD ${target}`;
+}
+
+function moveOf(bucket: string): string {
+  return `BUCKET MOVE ${/^[\w.:-]+$/.test(bucket) ? bucket : JSON.stringify(bucket)}`;
 }
 
 function namesOf(places: readonly PlaceFigures[]): string {

@@ -95,3 +95,22 @@ test("bench spreads its scratch bucket", async () => {
   expect(widths).toEqual([4]);
   expect(await stopping).toMatchObject({ code: 0 });
 });
+
+test("no advice separates a group, or names a move that is refused", async () => {
+  await using node = await start(FOUR_SHARDS);
+  const { db } = node;
+  const printed = async (): Promise<string> => JSON.stringify(await node.tool("doctor"));
+  await expect(db.buckets.create("a", { group: false })).rejects.toThrow("group is a name");
+  for (const name of ["old", "new"]) await db.buckets.create(name, { group: "shop" });
+  const { left } = await db.growth.plan(5);
+  expect(left.filter(({ reason }) => reason.includes("group shop")).map(({ move }) => move)).toEqual([null, null]);
+  await db.buckets.move("old", { shard: 0 });
+  expect(await printed()).toContain("BUCKET MOVE new SHARD 0");
+  await db.buckets.drop("new");
+  for (const shard of [1, 2]) {
+    await db.buckets.create(`ledger${shard}`, { group: "shop", integrity: "ledger" });
+    await db.buckets.move("old", { shard });
+  }
+  await db.buckets.drop("old");
+  expect(await printed()).toContain("only a restore");
+});

@@ -237,6 +237,8 @@ def settings(given: Mapping[str, str | int | timedelta]) -> list[list[str]]:
 
 
 def _setting(name: str, value: str | int | timedelta) -> str:
+    if name == "group" and (value is None or isinstance(value, bool)):
+        raise InvalidArgumentError(f"group is a name, not {value}")
     if isinstance(value, timedelta):
         return f"{math.ceil(value.total_seconds() * 1000)}ms"
     return str(value).lower() if isinstance(value, bool) else str(value)
