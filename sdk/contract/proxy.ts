@@ -8,6 +8,11 @@ import { decode, encode } from "@msgpack/msgpack";
 export const FRAME = {
   operation: 3,
   scan: 5,
+  listBuckets: 11,
+  describeBucket: 12,
+  begin: 17,
+  find: 61,
+  nearest: 63,
   count: 56,
   error: 255,
   commit: 21,
@@ -35,6 +40,8 @@ export class ClusterProxy implements Disposable {
   onReply: (request: Request, type: number, body: unknown[]) => Fate = () => "pass";
   /** Gives each node a rack of its own in topologies. */
   hasSites = false;
+  /** Changes the fields of each topology that a node sends. */
+  onTopology: (node: number, fields: unknown[]) => void = () => {};
   /** A request for which this is true gets NO_QUORUM instead of its reply. */
   refuses: (request: Request) => boolean = () => false;
   readonly #ports: readonly number[];
@@ -42,6 +49,8 @@ export class ClusterProxy implements Disposable {
   readonly #sockets = new Set<Socket>();
   readonly #clients = new Set<Socket>();
   readonly #forgotten = new Set<Socket>();
+  /** Each connection's node, with the function that sends its last topology again. */
+  readonly #reporters = new Map<Socket, { node: number; report(): void }>();
 
   private constructor(ports: readonly number[]) {
     this.#ports = ports;
@@ -68,9 +77,29 @@ export class ClusterProxy implements Disposable {
     for (const client of this.#clients) this.#forgotten.add(client);
   }
 
+  /** Makes a node send its last topology again, through `onTopology`. */
+  report(node: number): void {
+    for (const reporter of this.#reporters.values()) if (reporter.node === node) reporter.report();
+  }
+
+  /** Closes the connections to a node, and refuses new ones. */
+  shut(node: number): void {
+    this.#servers[node]!.close();
+    for (const [client, reporter] of this.#reporters) if (reporter.node === node) client.destroy();
+  }
+
   [Symbol.dispose](): void {
     for (const server of this.#servers) server.close();
     for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #noteTopology(client: Socket, node: number, topology: unknown[]): void {
+    const report = (): void => {
+      const fields = structuredClone(topology);
+      this.onTopology(node, fields);
+      if (!client.destroyed) client.write(withBody(Buffer.alloc(HEADER_BYTES).fill(FRAME.topology, 8, 9), fields));
+    };
+    this.#reporters.set(client, { node, report });
   }
 
   #serve(client: Socket, node: number): void {
@@ -94,10 +123,13 @@ export class ClusterProxy implements Disposable {
       }
       let fate = id === 0 || request === undefined ? "pass" : this.onReply(request, type, body);
       if (fate === "pass" && (type === FRAME.welcome || type === FRAME.topology)) {
-        for (const member of (type === FRAME.welcome ? body[5] : body)[3]) {
+        const topology = type === FRAME.welcome ? body[5] : body;
+        for (const member of topology[3]) {
           member[1] = this.addresses[this.#ports.indexOf(Number(member[1].split(":")[1]))] ?? "";
           if (this.hasSites) member[2] = member[0];
         }
+        this.#noteTopology(client, node, structuredClone(topology));
+        this.onTopology(node, topology);
         fate = body;
       }
       if (fate === "cut") cut();

@@ -104,7 +104,96 @@ function verifiedReads(integrity: string): Scenario {
   };
 }
 
+const VECTOR_INDEX = { name: "v", fields: [["v", { type: "vector", dimensions: 2, metric: "l2" }]] };
+const QUERIES = { scan: {}, count: {}, find: { where: {}, scan: true }, nearest: { field: "v", vector: [0, 0], k: 1 } };
+
+/** Makes each node name this node as the leader of all shards. That is harmless, because nodes forward requests. */
+function nameLeaders(proxy: ClusterProxy, leaders: readonly number[], shardCount?: number): void {
+  proxy.onTopology = (node, fields) => {
+    const at = (fields[3] as string[][]).findIndex(([, address]) => address === proxy.addresses[leaders[node]!]);
+    fields[1] = shardCount ?? fields[1];
+    fields[4] = Array(fields[1]).fill(at);
+  };
+}
+
+/** Makes these nodes report in turn. The client has read a report when it has a later reply of that node. */
+async function hear(call: Call, proxy: ClusterProxy, nodes: readonly number[]): Promise<void> {
+  const awaitReply = (node: number): Promise<unknown> => {
+    proxy.requests.length = 0;
+    return until(async () => {
+      await call("listBuckets");
+      return proxy.requests.some((request) => request.node === node && request.type === FRAME.listBuckets);
+    });
+  };
+  for (const node of nodes) {
+    await awaitReply(node);
+    proxy.report(node);
+    await awaitReply(node);
+  }
+}
+
+/** Makes a call three times, and returns the nodes that got the requests of this type. */
+async function nodesOf(call: Call, proxy: ClusterProxy, op: string, fields = QUERIES[op], type = FRAME[op]) {
+  proxy.requests.length = 0;
+  for (const _ of upTo(3)) await call(op, fields);
+  return proxy.requests.filter((request) => request.type === type).map(({ node }) => node);
+}
+
+function queriesGoToLeader(kind: string, settings: Scenario["settings"], width: number, shardCount?: number): Scenario {
+  return {
+    name: `queries of ${kind} go to its leader`,
+    settings,
+    async run(call, stage, bucket) {
+      await call("createIndex", VECTOR_INDEX);
+      using proxy = await behindProxy(call, stage);
+      proxy.onReply = ({ type }, _, body) => (type === FRAME.describeBucket ? [body[0], [[width, false]]] : "pass");
+      nameLeaders(proxy, [2, 2, 2], shardCount);
+      await hear(call, proxy, [0, 1, 2]);
+      // A client learns the place of a bucket in the background.
+      await until(async () => Bun.deepEquals(await nodesOf(call, proxy, "count"), [2, 2, 2]));
+      for (const op of Object.keys(QUERIES)) assert.deepEqual(await nodesOf(call, proxy, op), [2, 2, 2], op);
+      if (shardCount === 1) {
+        const steps = [{ op: "get", bucket, key: "k" }];
+        assert.deepEqual(await nodesOf(call, proxy, "transaction", { steps }, FRAME.begin), [2, 2, 2]);
+      }
+      await call("close");
+    },
+  };
+}
+
 export const SCENARIOS: readonly Scenario[] = [
+  queriesGoToLeader("a single bucket", { placement: "single" }, 1),
+  queriesGoToLeader("a bucket of width 1", {}, 1),
+  queriesGoToLeader("a database with one shard", {}, 4, 1),
+  {
+    name: "a client believes the leader that most nodes name, and of equals the latest",
+    async run(call, stage) {
+      using proxy = await behindProxy(call, stage);
+      nameLeaders(proxy, [0, 1, 1], 1);
+      await hear(call, proxy, [2, 1, 0]);
+      assert.deepEqual(await nodesOf(call, proxy, "count"), [1, 1, 1]);
+      nameLeaders(proxy, [0, 1, 2], 1);
+      await hear(call, proxy, [0, 1, 2]);
+      assert.deepEqual(await nodesOf(call, proxy, "count"), [2, 2, 2]);
+      await call("close");
+    },
+  },
+  {
+    name: "a query goes to another node if its leader fails or cannot be reached",
+    async run(call, stage) {
+      using proxy = await behindProxy(call, stage);
+      nameLeaders(proxy, [2, 2, 2], 1);
+      await hear(call, proxy, [0, 1, 2]);
+      proxy.refuses = ({ node, type }) => node === 2 && (type === FRAME.count || type === FRAME.find);
+      for (const op of ["count", "find"]) {
+        const atLeader = (await nodesOf(call, proxy, op)).map((node) => node === 2);
+        assert.deepEqual(atLeader, [true, false, true, false, true, false], op);
+      }
+      proxy.shut(2);
+      for (const op of ["count", "find", "scan"]) assert.equal((await nodesOf(call, proxy, op)).length, 3, op);
+      await call("close");
+    },
+  },
   {
     name: "a client that knows one node sends each key to its leader",
     async run(call, stage, bucket) {
