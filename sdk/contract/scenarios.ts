@@ -1,11 +1,11 @@
 /** The parts of the contract that need more than a sequence of calls: a proxy, killed nodes, or much data. */
 import assert from "node:assert/strict";
 import { connect, type Transaction } from "../../src/client.ts";
+import { keepaliveSeconds, SHOWS_KEEPALIVE } from "../../test/keepalive-timer.ts";
+import { SCALE } from "../../test/scale.ts";
+import { until } from "../../test/until.ts";
 import { ClusterProxy, FRAME } from "./proxy.ts";
 import { PATIENT_MS, type Stage } from "./stage.ts";
-import { keepaliveSeconds, SHOWS_KEEPALIVE } from "../../test/keepalive-timer.ts";
-import { until } from "../../test/until.ts";
-import { SCALE } from "../../test/scale.ts";
 
 /** Sends a step with the test's client and bucket, checks its `ok` or `error`, and returns the actual `ok`. */
 export type Call = (op: string, fields?: Record<string, unknown>) => Promise<never>;
@@ -105,9 +105,15 @@ function verifiedReads(integrity: string): Scenario {
 }
 
 const VECTOR_INDEX = { name: "v", fields: [["v", { type: "vector", dimensions: 2, metric: "l2" }]] };
-const QUERIES = { scan: {}, count: {}, find: { where: {}, scan: true }, nearest: { field: "v", vector: [0, 0], k: 1 } };
+const QUERIES = {
+  scan: {},
+  // A client may count a whole bucket with `describeBucket`, which also asks for its place.
+  count: { prefix: "k" },
+  find: { where: {}, scan: true },
+  nearest: { field: "v", vector: [0, 0], k: 1 },
+};
 
-/** Makes each node name this node as the leader of all shards. That is harmless, because nodes forward requests. */
+/** Makes each node name this node as the leader of all shards, or none for -1. That is harmless, because nodes forward requests. */
 function nameLeaders(proxy: ClusterProxy, leaders: readonly number[], shardCount?: number): void {
   proxy.onTopology = (node, fields) => {
     const at = (fields[3] as string[][]).findIndex(([, address]) => address === proxy.addresses[leaders[node]!]);
@@ -175,6 +181,16 @@ export const SCENARIOS: readonly Scenario[] = [
       nameLeaders(proxy, [0, 1, 2], 1);
       await hear(call, proxy, [0, 1, 2]);
       assert.deepEqual(await nodesOf(call, proxy, "count"), [2, 2, 2]);
+      await call("close");
+    },
+  },
+  {
+    name: "a client uses any node while more nodes know no leader than name one",
+    async run(call, stage) {
+      using proxy = await behindProxy(call, stage);
+      nameLeaders(proxy, [0, -1, -1], 1);
+      await hear(call, proxy, [2, 1, 0]);
+      assert.notEqual(new Set(await nodesOf(call, proxy, "count")).size, 1);
       await call("close");
     },
   },

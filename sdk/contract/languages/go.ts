@@ -1,8 +1,8 @@
 /** The Go driver. At full scale and with a C compiler, all its programs and tests run under the race detector. */
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Language, ROOT, run } from "../language.ts";
 import { SCALE } from "../../../test/scale.ts";
+import { type Language, ROOT, run } from "../language.ts";
 
 const DRIVER = join(ROOT, "sdk/go");
 const STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2";

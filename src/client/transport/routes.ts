@@ -106,15 +106,14 @@ export class Routes {
     return this.#leaders[shard] ?? null;
   }
 
-  /** A node that is cut off may report last. So the leader that most nodes name wins, and of equals the latest. */
+  /** Counts the reports of all members, because a node that is cut off may report last. The drivers do the same. */
   #chooseLeaders(): void {
-    const reports = [...this.#reports.values()].reverse();
+    const members = new Set(this.#topology?.members.map(({ name }) => name));
+    const reports = [...this.#reports].flatMap(([node, leaders]) => (members.has(node) ? [leaders] : [])).reverse();
     const shardCount = Math.max(0, ...reports.map(({ length }) => length));
-    this.#leaders = Array.from({ length: shardCount }, (_, shard) => {
-      const votes = new Map<string | undefined, number>();
-      for (const { [shard]: name } of reports) if (name !== undefined) votes.set(name, (votes.get(name) ?? 0) + 1);
-      return [...votes].sort(([, a], [, b]) => b - a)[0]?.[0];
-    });
+    this.#leaders = Array.from({ length: shardCount }, (_, shard) =>
+      mostNamed(reports.flatMap((leaders) => leaders.slice(shard, shard + 1))),
+    );
   }
 
   #placeOf(bucket: string): BucketPlace | null {
@@ -132,4 +131,12 @@ export class Routes {
     });
     return entry.place;
   }
+}
+
+/** The most frequent name, and of equals the first. There is none if more nodes know no leader, as during an election. */
+function mostNamed(names: readonly (string | undefined)[]): string | undefined {
+  const votes = new Map<string | undefined, number>();
+  for (const name of names) votes.set(name, (votes.get(name) ?? 0) + 1);
+  const most = Math.max(...votes.values());
+  return names.find((name) => name !== undefined && votes.get(name) === most);
 }

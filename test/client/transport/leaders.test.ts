@@ -1,7 +1,7 @@
 /** The client sends queries, scans and transactions to the leader that most nodes name. */
 import { expect, test } from "bun:test";
-import { connect, ForbiddenError } from "../../../src/client.ts";
 import { Routes } from "../../../src/client/transport/routes.ts";
+import { connect, ForbiddenError } from "../../../src/client.ts";
 import { until } from "../../until.ts";
 import { FakeNode, failure } from "../fake-node.ts";
 
@@ -24,6 +24,9 @@ test.each([
   ["a>a b>a c>c a b", "c"],
   ["a>a b>a c>a b>c c>c", "c"],
   ["a> b>", null],
+  ["b> c> a>a", null],
+  ["a>a b> c>c", "c"],
+  ["a>a b>b former>b c>a former>b", "a"],
   ["a>a a", null],
 ])("after the reports %s, the leader is %s", (reports, expected) => {
   const routes = new Routes(() => Promise.resolve(null));
