@@ -6,6 +6,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { decode, encode } from "@msgpack/msgpack";
 
 export const FRAME = {
+  ping: 2,
   operation: 3,
   scan: 5,
   listBuckets: 11,
@@ -16,6 +17,7 @@ export const FRAME = {
   count: 56,
   error: 255,
   commit: 21,
+  settle: 23,
   watch: 33,
   welcome: 129,
   topology: 141,
@@ -42,7 +44,8 @@ export class ClusterProxy implements Disposable {
   hasSites = false;
   /** Changes the fields of each topology that a node sends. */
   onTopology: (node: number, fields: unknown[]) => void = () => {};
-  /** A request for which this is true gets NO_QUORUM instead of its reply. */
+  refusal: unknown[] = ["NO_QUORUM", "too few replicas can answer", 1];
+  /** A request for which this is true gets `refusal` instead of its reply. */
   refuses: (request: Request) => boolean = () => false;
   readonly #ports: readonly number[];
   readonly #servers: Server[] = [];
@@ -73,8 +76,9 @@ export class ClusterProxy implements Disposable {
   }
 
   /** Passes nothing more on the present connections, as a firewall that has forgotten them. It still notes requests. */
-  forget(): void {
-    for (const client of this.#clients) this.#forgotten.add(client);
+  forget(node?: number): void {
+    for (const client of this.#clients)
+      if (node === undefined || this.#reporters.get(client)?.node === node) this.#forgotten.add(client);
   }
 
   /** Makes a node send its last topology again, through `onTopology`. */
@@ -119,7 +123,7 @@ export class ClusterProxy implements Disposable {
       const request = asked.get(id);
       if (request !== undefined && this.refuses(request)) {
         const refusal = Buffer.from(frame).fill(FRAME.error, 8, 9);
-        return void client.write(withBody(refusal, ["NO_QUORUM", "too few replicas can answer", 1]));
+        return void client.write(withBody(refusal, this.refusal));
       }
       let fate = id === 0 || request === undefined ? "pass" : this.onReply(request, type, body);
       if (fate === "pass" && (type === FRAME.welcome || type === FRAME.topology)) {

@@ -167,6 +167,28 @@ function queriesGoToLeader(kind: string, settings: Scenario["settings"], width: 
   };
 }
 
+function avoidsSilentLeader(op: string): Scenario {
+  return {
+    name: `a ${op} avoids a leader that has gone silent`,
+    settings: { changes: "1h" },
+    async run(call, stage, bucket) {
+      using proxy = await behindProxy(call, stage);
+      nameLeaders(proxy, [2, 2, 2], 1);
+      await hear(call, proxy, [0, 1, 2]);
+      const hasGot = (type: number): boolean => proxy.requests.some((one) => one.node === 2 && one.type === type);
+      // A watch stays open, so the client notices the silence between two steps.
+      for (let n = 0; !hasGot(FRAME.watch); n++) await call("watch", { watch: `silent ${n}`, key: "k" });
+      proxy.forget(2);
+      proxy.requests.length = 0;
+      await until(() => hasGot(FRAME.ping));
+      await call(op, QUERIES[op] ?? { steps: [{ op: "get", bucket, key: "k" }] });
+      const type = FRAME[op] ?? FRAME.begin;
+      assert.ok(!proxy.requests.some((one) => one.wasDropped && one.type === type), "the silent leader got the call");
+      await call("close");
+    },
+  };
+}
+
 export const SCENARIOS: readonly Scenario[] = [
   queriesGoToLeader("a single bucket", { placement: "single" }, 1),
   queriesGoToLeader("a bucket of width 1", {}, 1),
@@ -210,6 +232,24 @@ export const SCENARIOS: readonly Scenario[] = [
       await call("close");
     },
   },
+  {
+    name: "a commit whose outcome the leader cannot tell is settled at another node",
+    async run(call, stage, bucket) {
+      using proxy = await behindProxy(call, stage);
+      nameLeaders(proxy, [2, 2, 2], 1);
+      await hear(call, proxy, [0, 1, 2]);
+      proxy.refusal = ["UNKNOWN_OUTCOME", "the leader is cut off", 2];
+      proxy.refuses = ({ type }) => type === FRAME.commit;
+      const steps = [{ op: "increment", bucket, key: "n", by: "1" }];
+      const nodes = await nodesOf(call, proxy, "transaction", { steps, ok: { attempts: 1 } }, FRAME.settle);
+      assert.deepEqual(
+        nodes.map((node) => node === 2),
+        [false, false, false],
+      );
+      await call("close");
+    },
+  },
+  ...["count", "scan", "transaction"].map(avoidsSilentLeader),
   {
     name: "a client that knows one node sends each key to its leader",
     async run(call, stage, bucket) {

@@ -205,6 +205,21 @@ func (c *conn) silenceLoop(silence time.Duration) error {
 	}
 }
 
+// pingIfSilent pings a node that owes replies and has sent nothing since the last tick, and returns whether it did.
+// Any answer ends that silence.
+func (c *conn) pingIfSilent() bool {
+	if c.silentTicks.Load() == 0 {
+		return false
+	}
+	c.mu.Lock()
+	owes := len(c.calls) > 0
+	c.mu.Unlock()
+	if owes {
+		c.post(wire.Ping, 0)
+	}
+	return owes
+}
+
 // probe asks for a sign of life.
 func (c *conn) probe() {
 	c.isProbed.Store(true)

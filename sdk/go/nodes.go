@@ -211,6 +211,20 @@ func (p *nodes) choose(wanted string, avoided []string) (chosen *conn) {
 	return chosen
 }
 
+// unlessSilent returns this leader, or another node while it is silent. If only the client's link to it has failed, the
+// others still name it, and every query and transaction would wait until the connection is given up.
+func (p *nodes) unlessSilent(leader string) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !slices.ContainsFunc(p.all, func(n *node) bool { return n.name == leader && n.isOpen() && n.conn.pingIfSilent() }) {
+		return leader
+	}
+	if other := p.choose("", []string{leader}); other != nil {
+		return other.Node
+	}
+	return ""
+}
+
 // pick waits for a connection. It fails early if the nodes refuse the client, or with isHasty if all have failed once.
 func (p *nodes) pick(ctx context.Context, wanted string, avoided []string, isHasty bool) (*conn, *Error) {
 	for {

@@ -37,7 +37,7 @@ type request struct {
 	bucket string
 	key    []byte
 	scope  scope
-	// avoided has the node at which the stream that this request continues has failed.
+	// avoided has the node at which the stream or the commit that this request continues has failed.
 	avoided []string
 	// A request with credits is a scan or a watch. After its first reply, the caller owns the stream.
 	credits int

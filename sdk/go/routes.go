@@ -200,6 +200,9 @@ func (db *DB) nodeFor(r *request) string {
 	if mustAsk {
 		db.nodes.background(func() { db.askPlace(r.bucket) })
 	}
+	if r.scope == wholeBucket {
+		return db.nodes.unlessSilent(leader)
+	}
 	return leader
 }
 

@@ -51,7 +51,7 @@ func (db *DB) Transact(ctx context.Context, work func(ctx context.Context, tx *T
 	var c *conn
 	var last *Error
 	var avoided []string
-	wanted := db.routes.onlyLeader()
+	wanted := db.nodes.unlessSilent(db.routes.onlyLeader())
 	for outages := 0; ; {
 		if c == nil {
 			var err *Error
@@ -164,7 +164,9 @@ func (tx *Tx) commit(ctx context.Context) (err *Error) {
 	if err.Code == ErrSessionGone {
 		return failure(ErrUnavailable, RetrySafe, "the session had ended before the commit")
 	}
-	settled, unsettled := tx.db.execute(ctx, newRequest(wire.Settle, reads, wire.Flag, &once))
+	settle := newRequest(wire.Settle, reads, wire.Flag, &once)
+	settle.avoided = []string{tx.conn.Node} // It may be cut off, and would use up the time that is left.
+	settled, unsettled := tx.db.execute(ctx, settle)
 	switch {
 	case unsettled != nil:
 		return failure(ErrUnknownOutcome, RetryUnknown, "no node could tell the outcome of the commit: %s", unsettled.Message)

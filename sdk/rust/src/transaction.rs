@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::transport::{Connection, Effect, Grant, Route, Wait, pause_of, remaining_ms};
+use crate::transport::{Connection, Grant, Route, Wait, pause_of, remaining_ms};
 use crate::wire::{Body, Operation, Reply, operation, reply, request};
 use crate::{Code, Database, Error, Result, Retry};
 
@@ -121,7 +121,9 @@ impl Run {
             grant.retire_session();
             return Err(Error::unavailable("the session had ended; nothing was done"));
         }
-        let settled = self.db.caller.ask(Effect::Read, request::SETTLE, body![grant.once()], self.deadline).await;
+        // The node of the commit may be cut off, and would use up the time that is left.
+        let node = &self.connection.node;
+        let settled = self.db.caller.ask_besides(node, request::SETTLE, body![grant.once()], self.deadline).await;
         match settled.and_then(|settled| settled.expect(reply::FLAG)?.flag()) {
             Ok(true) => Ok(()),
             // After the end of the session, the cluster may have forgotten the commit.

@@ -27,7 +27,7 @@ export async function commit(
   try {
     const error = await send(attempt, claim, deadline);
     if (error?.retry !== "unknown" || deadline.over !== null) return error;
-    if (error.code !== "SESSION_GONE") return await settle(caller, claim, error, deadline);
+    if (error.code !== "SESSION_GONE") return await settle(caller, attempt.channel.node, claim, error, deadline);
     caller.sessions.gone(claim.session);
     return new UnavailableError("the session had ended; nothing was done");
   } finally {
@@ -58,13 +58,15 @@ async function lateOutcome(sent: Promise<Outcome>, deadline: CallDeadline): Prom
   return outcome ?? deadlineError(grace.over === "abort" ? grace : deadline, true, null);
 }
 
+/** Asks another node than that of the commit, which may be cut off and would use up the time that is left. */
 async function settle(
   caller: RetryingCaller,
+  node: string,
   { once, session }: SessionClaim,
   doubt: EnvelopeError,
   deadline: CallDeadline,
 ): Promise<EnvelopeError | null> {
-  const call = plainCall("read", { type: "settle", once });
+  const call = { ...plainCall("read", { type: "settle", once }), leader: () => caller.nodes.besides(node) };
   const { remainingMs: timeoutMs, signal } = deadline;
   try {
     const { value } = await caller.perform(call, signal === null ? { timeoutMs } : { timeoutMs, signal }, ["flag"]);

@@ -21,6 +21,11 @@ export interface Channel {
   readonly limits: BinaryLimits;
   /** Number of requests without their (last) reply. */
   readonly underway: number;
+  /**
+   * Pings the node if it has open requests and has sent nothing since the last look, and returns whether it did. Any
+   * answer ends that silence. A channel without a socket lacks this.
+   */
+  pingIfSilent?(): boolean;
   /** Returns the number of the request in this channel. */
   send(request: BinaryRequest, sink: ReplySink): number;
   /** Allows a scan to send this many more pages. */

@@ -94,6 +94,20 @@ export class Nodes {
     return this.has(avoided) ? avoided : null;
   }
 
+  /**
+   * This leader, or another node while it is silent. If only the client's link to it has failed, the others still name
+   * it, and every query and transaction would wait until the channel is given up.
+   */
+  unlessSilent(leader: string | null): string | null {
+    const channel = leader === null ? null : this.#pools.find((pool) => pool.name === leader)?.pick();
+    return leader !== null && channel?.pingIfSilent?.() === true ? this.besides(leader) : leader;
+  }
+
+  /** Another connected node, in rotation. Null if there is none. */
+  besides(name: string): string | null {
+    return this.channelThat(({ node }) => node !== name)?.node ?? null;
+  }
+
   /** Whether this channel is still open. */
   has(channel: Channel): boolean {
     return this.#pools.some((pool) => pool.has(channel));

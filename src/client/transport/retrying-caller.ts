@@ -70,8 +70,11 @@ export function plainCall(kind: CallKind, request: PlainRequest, node: string | 
 }
 
 /** A read of many keys of a bucket. If they lie in one shard, each attempt goes to its leader. */
-export function bucketRead({ routes }: RetryingCaller, request: PlainRequest & { readonly bucket: string }): Call {
-  return { ...plainCall("read", request), leader: () => routes.leaderOfAll(request.bucket) };
+export function bucketRead(
+  { nodes, routes }: RetryingCaller,
+  request: PlainRequest & { readonly bucket: string },
+): Call {
+  return { ...plainCall("read", request), leader: () => nodes.unlessSilent(routes.leaderOfAll(request.bucket)) };
 }
 
 export type ReplyOf<Type extends BinaryReply["type"]> = Extract<BinaryReply, { type: Type }>;

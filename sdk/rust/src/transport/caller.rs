@@ -70,19 +70,32 @@ impl Caller {
         self.call(Request { kind, effect, route: Route::ANY, fields }, deadline).await
     }
 
+    /// Performs a read that any node may answer, if possible at another one than this.
+    pub async fn ask_besides(
+        self: &Arc<Self>,
+        node: &Arc<str>,
+        kind: u8,
+        fields: Body,
+        deadline: Instant,
+    ) -> Result<Reply> {
+        let _open = self.calls.begin(Wait::Until(deadline))?;
+        let attempts = Attempts { avoided: vec![node.clone()], ..Attempts::default() };
+        self.execute(Request { kind, effect: Effect::Read, route: Route::ANY, fields }, attempts, deadline).await
+    }
+
     /// Returns the reply, which is no error.
     pub async fn call(self: &Arc<Self>, request: Request<'_>, deadline: Instant) -> Result<Reply> {
         let _open = self.calls.begin(Wait::Until(deadline))?;
-        self.execute(request, deadline).await
+        self.execute(request, Attempts::default(), deadline).await
     }
 
     /// Performs a request of the client itself, which `close` neither refuses nor waits for.
     async fn ask_own(self: &Arc<Self>, effect: Effect, kind: u8, fields: Body, deadline: Instant) -> Result<Reply> {
-        self.execute(Request { kind, effect, route: Route::ANY, fields }, deadline).await
+        self.execute(Request { kind, effect, route: Route::ANY, fields }, Attempts::default(), deadline).await
     }
 
-    async fn execute(self: &Arc<Self>, request: Request<'_>, deadline: Instant) -> Result<Reply> {
-        let mut call = Call { caller: self, request, attempts: Attempts::default(), is_sent: false, doubt: None };
+    async fn execute(self: &Arc<Self>, request: Request<'_>, attempts: Attempts, deadline: Instant) -> Result<Reply> {
+        let mut call = Call { caller: self, request, attempts, is_sent: false, doubt: None };
         let error = match timeout_at(deadline, call.run(deadline)).await {
             Ok(Ok(answer)) => return Ok(answer),
             Ok(Err(error)) => error,

@@ -186,6 +186,15 @@ impl Connection {
         self.post(request::PING, &body![0_u8]);
     }
 
+    /// Pings a node that owes replies and has sent nothing since the last tick. Any answer ends that silence.
+    pub fn ping_if_silent(&self) -> bool {
+        let is_silent = lock(&self.state).silent_ticks > 0;
+        if is_silent {
+            self.post(request::PING, &body![0_u8]);
+        }
+        is_silent
+    }
+
     fn note_life(&self) {
         let mut state = lock(&self.state);
         state.silent_ticks = 0;

@@ -96,7 +96,12 @@ impl Nodes {
         if let Some(leader) = topology.shard_of(place, route.scope).filter(|_| !is_quorum).and_then(|at| leaders.of(at))
             && let Some(open) = nodes.iter_mut().filter(|node| node.name == leader).find_map(usable)
         {
-            return Some(open);
+            // If only the client's link to the leader has failed, the others still name it. Every query and
+            // transaction would then wait until the connection is given up.
+            if route.scope != Scope::All || !open.ping_if_silent() {
+                return Some(open);
+            }
+            return nodes.iter_mut().filter(|node| node.name != leader).find_map(usable).or(Some(open));
         }
         let mut open: Vec<_> = nodes.iter_mut().filter_map(usable).collect();
         *turn = turn.wrapping_add(1);

@@ -207,6 +207,10 @@ class Attempts:
         self._count = 0
         self._last: EnvelopeError | None = None
 
+    def avoid(self, node: str) -> None:
+        """The next attempt goes to another node if there is one."""
+        self._avoided = (node,)
+
     def _pick(self) -> Connection | None:
         caller, bucket, key = self._caller, self._bucket, self.key
         caller.notice_fork()
@@ -233,7 +237,7 @@ class Attempts:
             if self._caller.nodes.pick(None, self._avoided) is None:
                 raise error
             return
-        self._avoided = (node,)
+        self.avoid(node)
         self._count += 1
         await runtime.sleep(max(0.0, min(pause_of(self._count - 1), deadline - monotonic())))
 

@@ -36,6 +36,7 @@ class Connection:
         self._ids = itertools.count()
         self._waiting: dict[int, Receiver] = {}
         self._end: str | None = None
+        self._silent_ticks = 0
 
     @property
     def is_open(self) -> bool:
@@ -61,6 +62,13 @@ class Connection:
     def cancel(self, request_id: int) -> None:
         """The request stays open until its last reply, so a node that never answers is noticed."""
         self._tell(request_id, wire.CANCEL)
+
+    def ping_if_silent(self) -> bool:
+        """Pings a node that owes replies and has sent nothing for a tick. Any answer ends that silence."""
+        is_silent = self._silent_ticks > 0
+        if is_silent:
+            self.send(wire.PING, [0], ignore)
+        return is_silent
 
     def probe(self) -> None:
         self.is_probed = True
@@ -93,15 +101,14 @@ class Connection:
 
     async def serve(self, learn: Callable[[list[Any]], None], silent: Callable[[], None]) -> None:
         """Delivers replies until the connection ends, and raises the reason. A silence calls `silent` first."""
-        silent_ticks = 0
         while (data := await self.stream.read(_TICK)) != b"":
-            silent_ticks = silent_ticks + 1 if data is None and self._waiting else 0
+            self._silent_ticks = self._silent_ticks + 1 if data is None and self._waiting else 0
             if data is not None:
                 self.is_probed = False
                 self._deliver(data, learn)
-            elif silent_ticks == _PING_TICKS:
+            elif self._silent_ticks == _PING_TICKS:
                 self.send(wire.PING, [0], ignore)
-            elif silent_ticks == _SILENT_TICKS_MAX:
+            elif self._silent_ticks == _SILENT_TICKS_MAX:
                 silent()
                 raise UnavailableError(f"nothing has come for {_TICK * _SILENT_TICKS_MAX:g} seconds")
         raise UnavailableError("the connection was closed")

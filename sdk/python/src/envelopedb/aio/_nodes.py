@@ -63,7 +63,15 @@ class Nodes:
     def leader_of(self, place: Place | None, key: bytes | Scope) -> str | None:
         """Without a place, only the leader of a database with one shard is known."""
         shard = self.topology.shard_of(place, key)
-        return None if shard is None else self._leaders.get(shard)
+        leader = None if shard is None else self._leaders.get(shard)
+        return self._unless_silent(leader) if leader is not None and isinstance(key, Scope) else leader
+
+    def _unless_silent(self, leader: str) -> str | None:
+        """If only the client's link to a leader has failed, the others still name it. So another node forwards."""
+        if not any(node.name == leader and (one := node.connection) and one.ping_if_silent() for node in self._nodes):
+            return leader
+        other = self.pick(None, (leader,))
+        return None if other is None else other.node
 
     def near(self, key: bytes) -> str | None:
         """The node for a key of a quorum bucket. It is in a rack that the settings name, which defines LOCAL_QUORUM."""

@@ -16,7 +16,7 @@ from .._sessions import Grant
 from ..errors import EnvelopeError, InvalidArgumentError, ProtocolError, UnavailableError, UnknownOutcomeError
 from ..keys import Key, key_bytes
 from ..values import JSON, Codec
-from ._caller import Caller, Effect, remaining_ms, too_late
+from ._caller import Call, Caller, Effect, remaining_ms, too_late
 from ._connection import Connection, ignore
 from ._keys import Keys
 from ._nodes import pause_of
@@ -126,10 +126,11 @@ class Transaction:
             if doubt.code == "SESSION_GONE":
                 grant.retire_session()
                 raise UnavailableError("the session had ended; nothing was done") from doubt
+            settle = Call(self._caller, Effect.READ, wire.SETTLE, [grant.once], self._deadline - monotonic())
+            # The node of the commit may be cut off, and would use up the time that is left.
+            settle.avoid(self._connection.node)
             try:
-                settled = await self._caller.ask(
-                    Effect.READ, wire.SETTLE, [grant.once], wire.FLAG, self._deadline - monotonic()
-                )
+                settled = wire.expect(await settle.finish(), wire.FLAG)
             except EnvelopeError as cause:
                 raise UnknownOutcomeError("no node could tell whether the commit happened") from cause
             if not settled[0]:
