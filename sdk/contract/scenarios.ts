@@ -249,6 +249,27 @@ export const SCENARIOS: readonly Scenario[] = [
       await call("close");
     },
   },
+  {
+    name: "queries and transactions prefer no leader outside the client's site",
+    async run(call, stage, bucket) {
+      using proxy = await behindProxy(call, stage, true);
+      const steps = [{ op: "get", bucket, key: "k" }];
+      for (const leader of [2, 0]) {
+        nameLeaders(proxy, [leader, leader, leader], 1);
+        await hear(call, proxy, [0, 1, 2]);
+        const counts = await nodesOf(call, proxy, "count");
+        const scans = await nodesOf(call, proxy, "scan");
+        const begins = await nodesOf(call, proxy, "transaction", { steps }, FRAME.begin);
+        for (const nodes of [counts, scans, begins])
+          assert.equal(
+            nodes.every((node) => node === leader),
+            leader === 0,
+            `the leader is ${leader}`,
+          );
+      }
+      await call("close");
+    },
+  },
   ...["count", "scan", "transaction"].map(avoidsSilentLeader),
   {
     name: "a client that knows one node sends each key to its leader",

@@ -211,9 +211,13 @@ func (p *nodes) choose(wanted string, avoided []string) (chosen *conn) {
 	return chosen
 }
 
-// unlessSilent returns this leader, or another node while it is silent. If only the client's link to it has failed, the
-// others still name it, and every query and transaction would wait until the connection is given up.
-func (p *nodes) unlessSilent(leader string) string {
+// forQueries returns the node for a query or a transaction: this leader, with two exceptions. If it is in another site,
+// any node will do, because a near follower needs fewer round trips. If it is silent, another node is chosen, because
+// the others still name a leader that only the client cannot reach.
+func (p *nodes) forQueries(leader string) string {
+	if !p.isNear(leader) {
+		return ""
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !slices.ContainsFunc(p.all, func(n *node) bool { return n.name == leader && n.isOpen() && n.conn.pingIfSilent() }) {

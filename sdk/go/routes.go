@@ -201,7 +201,7 @@ func (db *DB) nodeFor(r *request) string {
 		db.nodes.background(func() { db.askPlace(r.bucket) })
 	}
 	if r.scope == wholeBucket {
-		return db.nodes.unlessSilent(leader)
+		return db.nodes.forQueries(leader)
 	}
 	return leader
 }

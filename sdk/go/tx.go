@@ -51,7 +51,7 @@ func (db *DB) Transact(ctx context.Context, work func(ctx context.Context, tx *T
 	var c *conn
 	var last *Error
 	var avoided []string
-	wanted := db.nodes.unlessSilent(db.routes.onlyLeader())
+	wanted := db.nodes.forQueries(db.routes.onlyLeader())
 	for outages := 0; ; {
 		if c == nil {
 			var err *Error

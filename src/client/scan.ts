@@ -89,7 +89,7 @@ class Walk {
     const refusers = new Set<string>();
     let preferred: string | null = null;
     if (this.#stream === null)
-      preferred = isQuorum ? nodes.nearNode() : nodes.unlessSilent(routes.leaderOfAll(this.#request.bucket));
+      preferred = isQuorum ? nodes.nearNode() : nodes.forQueries(routes.leaderOfAll(this.#request.bucket));
     for (let attempt = 0; ; attempt++) {
       const stream: PageStream = this.#stream ?? (await this.#open(preferred, avoided, deadline));
       const outcome = await stream.next(deadline);

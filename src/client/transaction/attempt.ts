@@ -160,7 +160,7 @@ export class TransactionAttempt {
   /** Both requests go out together. The node refuses the second one unless it has accepted `begin`. */
   async #beginWith(first: BinaryRequest): Promise<Outcome> {
     const { nodes, routes } = this.#caller;
-    const leader = nodes.unlessSilent(leaderFor(routes, first));
+    const leader = nodes.forQueries(leaderFor(routes, first));
     if (leader !== null || !nodes.has(this.#channel)) this.#channel = nodes.channelTo(leader, null) ?? this.#channel;
     const begin = this.#beginning();
     const beginning = this.#sendOnce(begin);

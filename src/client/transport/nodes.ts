@@ -95,12 +95,15 @@ export class Nodes {
   }
 
   /**
-   * This leader, or another node while it is silent. If only the client's link to it has failed, the others still name
-   * it, and every query and transaction would wait until the channel is given up.
+   * The node for a query or a transaction: this leader, with two exceptions. If it is in another site, any node will do,
+   * because a near follower needs fewer round trips. If it is silent, another node is chosen, because the others still
+   * name a leader that only the client cannot reach.
    */
-  unlessSilent(leader: string | null): string | null {
-    const channel = leader === null ? null : this.#pools.find((pool) => pool.name === leader)?.pick();
-    return leader !== null && channel?.pingIfSilent?.() === true ? this.besides(leader) : leader;
+  forQueries(leader: string | null): string | null {
+    // The client's site is unknown once the configured nodes have left the cluster.
+    if (leader === null || (this.#near.length > 0 && !this.isNear(leader))) return null;
+    const channel = this.#pools.find((pool) => pool.name === leader)?.pick();
+    return channel?.pingIfSilent?.() === true ? this.besides(leader) : leader;
   }
 
   /** Another connected node, in rotation. Null if there is none. */

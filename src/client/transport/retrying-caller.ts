@@ -74,7 +74,7 @@ export function bucketRead(
   { nodes, routes }: RetryingCaller,
   request: PlainRequest & { readonly bucket: string },
 ): Call {
-  return { ...plainCall("read", request), leader: () => nodes.unlessSilent(routes.leaderOfAll(request.bucket)) };
+  return { ...plainCall("read", request), leader: () => nodes.forQueries(routes.leaderOfAll(request.bucket)) };
 }
 
 export type ReplyOf<Type extends BinaryReply["type"]> = Extract<BinaryReply, { type: Type }>;

@@ -130,6 +130,17 @@ test("the other nodes correct a leader that is cut off, and replace one that can
   await until(async () => !(await cluster.nodesOf(count)).includes("c"));
 });
 
+test("queries still go to the leader after the only configured node has left the cluster", async () => {
+  await using cluster = await threeNodes();
+  const { db, nodes, report, untilAt } = cluster;
+  const count = () => db.bucket("first").count();
+  await untilAt("b", count);
+  const remaining = { ...report(), shardCount: 2, members: report().members.slice(1), leaders: [1, 1] };
+  for (const node of nodes) node.topology = remaining;
+  for (const node of nodes) node.push(remaining);
+  await untilAt("c", count);
+});
+
 test.each([
   ["awaits a request", (tx) => tx.bucket("first").get("k")],
   [

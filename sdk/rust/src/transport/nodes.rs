@@ -93,7 +93,9 @@ impl Nodes {
         nodes.iter_mut().for_each(|node| self.dial_if_due(node));
         let usable = |node: &mut Node| node.connection().filter(|open| !avoided.contains(&open.node));
         let is_quorum = topology.quorum_buckets.contains(route.bucket);
+        // If the leader is in another site, a near follower needs fewer round trips for a query or a transaction.
         if let Some(leader) = topology.shard_of(place, route.scope).filter(|_| !is_quorum).and_then(|at| leaders.of(at))
+            && (route.scope != Scope::All || !self.is_far(nodes, topology, leader))
             && let Some(open) = nodes.iter_mut().filter(|node| node.name == leader).find_map(usable)
         {
             // If only the client's link to the leader has failed, the others still name it. Every query and
@@ -120,6 +122,12 @@ impl Nodes {
     fn is_near(&self, nodes: &[Node], topology: &Topology, name: &str) -> bool {
         let mut seeds = nodes.iter().filter(|node| self.dial.seeds.contains(&node.address));
         seeds.any(|seed| topology.rack_of(&seed.name) == topology.rack_of(name))
+    }
+
+    /// No node is far once the seeds have left the cluster, because the client's site is then unknown.
+    fn is_far(&self, nodes: &[Node], topology: &Topology, name: &str) -> bool {
+        !self.is_near(nodes, topology, name)
+            && topology.members.iter().any(|one| self.is_near(nodes, topology, &one.name))
     }
 
     /// LOCAL_QUORUM means the rack of the node that gets the request, so in another site it becomes QUORUM.

@@ -64,10 +64,18 @@ class Nodes:
         """Without a place, only the leader of a database with one shard is known."""
         shard = self.topology.shard_of(place, key)
         leader = None if shard is None else self._leaders.get(shard)
-        return self._unless_silent(leader) if leader is not None and isinstance(key, Scope) else leader
+        return self._for_queries(leader) if leader is not None and isinstance(key, Scope) else leader
 
-    def _unless_silent(self, leader: str) -> str | None:
-        """If only the client's link to a leader has failed, the others still name it. So another node forwards."""
+    def _for_queries(self, leader: str) -> str | None:
+        """The node for a query or a transaction: this leader, with two exceptions.
+
+        If it is in another site, any node will do, because a near follower needs fewer round trips. If it is silent,
+        another node is chosen, because the others still name a leader that only the client cannot reach.
+        """
+        # The client's site is unknown once the configured nodes have left the cluster.
+        own = self._own_racks() - {None}
+        if own and self.topology.racks.get(leader) not in own:
+            return None
         if not any(node.name == leader and (one := node.connection) and one.ping_if_silent() for node in self._nodes):
             return leader
         other = self.pick(None, (leader,))
