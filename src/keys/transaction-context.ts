@@ -14,7 +14,7 @@ import type { Result, VersionResult } from "../record/result.ts";
 import { isCollection, isVisible, typeName, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
 import { Collection, countedBytes } from "./collections/collection.ts";
-import { COPYING, Keyspace } from "./collections/keyspace.ts";
+import { COPYING, KEYSPACE } from "./collections/keyspace.ts";
 import type { LeafSpan } from "./collections/leaf-span.ts";
 import { notIn, type OnlyStrings } from "./collections/only-strings.ts";
 import { type KeyVersion, type StoredCollection, storedCollection } from "./collections/versions.ts";
@@ -240,8 +240,13 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     const { expiryMs } = this;
     const stored = this.#foundCollection();
     if (stored === null) return { value: this.#found?.value?.share() ?? this.#foundValue(), expiryMs };
-    const collection = new Collection(name, stored.kind, stored, new Keyspace(this, COPYING));
-    return { value: keepsPages ? collection.renamed(newName) : collection.copied(newName), expiryMs };
+    const keys = KEYSPACE.begin(this, COPYING);
+    try {
+      const collection = new Collection().open(name, stored.kind, stored, keys);
+      return { value: keepsPages ? collection.renamed(newName) : collection.copied(newName), expiryMs };
+    } finally {
+      keys.end();
+    }
   }
 
   set(key: Uint8Array, value: ChangingValue | StoredCollection | null, expiryMs: number, cause: number): void {

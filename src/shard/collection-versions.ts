@@ -7,7 +7,7 @@ import type { Stamp } from "../core/stamp.ts";
 import { KEYS_AHEAD_MAX, KeysAhead } from "../engine/memtable/memtable.ts";
 import { NewVersion } from "../engine/memtable/new-version.ts";
 import type { Found } from "../keys/collections/reading.ts";
-import type { PageReader, ValueBytes } from "../keys/collections/versions.ts";
+import { lentValue, type PageReader, type ValueBytes } from "../keys/collections/versions.ts";
 import { collectionBytes, idOf } from "../record/collections/head-format.ts";
 import { PAGE_KEY_BYTES, renumberPageKey, writePageKey } from "../record/collections/page-format.ts";
 import type { Patch } from "../record/collections/patch-format.ts";
@@ -30,10 +30,14 @@ export function storedPage(store: VersionStore, bucket: number, id: string, numb
   return page && copiedValue(page);
 }
 
-/** Like `storedPage`, but a page in a memtable is not copied. It is valid until the deferred versions are written. */
+/** Like `storedPage`, as `lentVersion` gives it. */
 export function lentPage(store: VersionStore, bucket: number, id: string, number: number): Uint8Array | null {
-  const page = findPage(store, bucket, id, number);
-  return page && (store.isInMemtable ? page.valueBytes.subarray(page.valueStart, page.valueEnd) : copiedValue(page));
+  return findPage(store, bucket, id, number) && lentVersion(store);
+}
+
+/** The value found last. One in a memtable is not copied, and is valid until the deferred versions are written. */
+export function lentVersion(store: VersionStore): Uint8Array {
+  return store.isInMemtable ? lentValue(store) : copiedValue(store);
 }
 
 function findPage(store: VersionStore, bucket: number, id: string, number: number, asOf?: Stamp): ValueBytes | null {
@@ -53,7 +57,7 @@ export function pageReader(
   return {
     clockMs,
     valueBytesMax,
-    keepsHead: false,
+    lendsBytes: false,
     find: (id, number) => findPage(store, bucket, id, number, asOf),
     announceLeaves: (id, span) => announceLeaves(store, bucket, id, span),
   };
@@ -74,7 +78,7 @@ export function meteredPages(head: Found, pages: PageReader): PageReader {
   return {
     clockMs: pages.clockMs,
     valueBytesMax: pages.valueBytesMax,
-    keepsHead: pages.keepsHead,
+    lendsBytes: pages.lendsBytes,
     find,
     announceLeaves: pages.announceLeaves,
   };

@@ -47,6 +47,8 @@ const TWO_32 = 0x1_0000_0000;
 export class RowCache {
   /** The kind of the row that `find` has returned last. */
   foundKind: VersionKind = VersionKind.value;
+  /** Rises whenever a row is written, which may overwrite an earlier one. */
+  writtenCount = 0;
   readonly #port: Pick<ShardPort, "state" | "memtables">;
   readonly #bytesMax: number;
   readonly #rowBytesMax: number;
@@ -88,8 +90,8 @@ export class RowCache {
   }
 
   /**
-   * Finds the value of a key that the memtables have just missed. The value may have expired, and is valid until the
-   * next call of any method.
+   * Finds the value of a key that the memtables have just missed. The value may have expired, and is valid until
+   * `writtenCount` changes.
    */
   find({ bucket, key }: KeyRead, hash: number): ValueInPlace | null {
     const words = this.#words;
@@ -160,6 +162,7 @@ export class RowCache {
     this.#bytes.set(value, ((row + ROW_KEY) << 2) + key.length);
     words[way + WAYS] = row;
     this.#rowCount += 1;
+    this.writtenCount += 1;
   }
 
   /** Drops the rows that this arena has hidden. The others stay valid in the epoch that its retirement begins. */

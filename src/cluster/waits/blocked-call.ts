@@ -26,7 +26,8 @@ import type { LiveConsumers } from "./live-consumers.ts";
 import { type Call, COLLECTION_ROWS } from "../../keys/collections/commands.ts";
 import type { Registration, RegistrationHolder, Registrations } from "./registrations.ts";
 import type { WakeUp } from "./wait-frame-format.ts";
-import { isEmpty, itemsOf, runWithout, WaiterCalls } from "./waiter-calls.ts";
+import { itemsOf } from "../../record/collections/reply-format.ts";
+import { isEmpty, runWithout, WaiterCalls } from "./waiter-calls.ts";
 import { FOUND, TIMED_OUT, type WaitEvents, type WaitingCall, type WaitRequest } from "./waits.ts";
 
 export const COMMAND_KEYS_MAX = 1024;

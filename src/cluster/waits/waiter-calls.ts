@@ -8,7 +8,7 @@ import { readWithoutCollection } from "../../keys/collections/reading.ts";
 import { logTypeOf } from "../../keys/collections/writes.ts";
 import { finishQuery } from "../../keys/query.ts";
 import { encodeArgs } from "../../record/collections/call-format.ts";
-import { type FormedReply, isFormed, type Reply } from "../../record/collections/reply-format.ts";
+import { type FormedReply, itemsOf, type Reply } from "../../record/collections/reply-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { errorAmong, errorResult, isError, NIL, type Result } from "../../record/result.ts";
 import { type BucketRef, type Ordering, resultOf, type Waiter } from "../api/request.ts";
@@ -130,10 +130,6 @@ export function runWithout(args: Args, value: Uint8Array | null = null): Result 
 /** Whether a blocking command has found nothing. */
 export function isEmpty(result: Result): boolean {
   return result.kind === "reply" && (result.reply === null || (result.reply as FormedReply).form === "nullArray");
-}
-
-export function itemsOf(reply: Reply): readonly Reply[] {
-  return typeof reply !== "object" || reply === null ? [] : isFormed(reply) ? reply.items : reply;
 }
 
 /** The value of a field in a map of XINFO. */

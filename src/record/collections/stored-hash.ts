@@ -59,7 +59,7 @@ class StoredHash implements HashFields {
       while (at.next() && at.compare(sought) <= 0) child = at.child;
       page = this.#read(child);
     }
-    for (const at = new EntryCursor(page); at.next(); ) if (at.hasKey(name)) return at.value;
+    for (const at = new EntryCursor(page); at.next(); ) if (at.isAt(name)) return at.value;
     return null;
   }
 

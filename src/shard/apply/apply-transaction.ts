@@ -70,11 +70,13 @@ function applyOperations(context: CommandContext, transaction: EncodedTransactio
 export function applyOnCollection(context: CommandContext): Result | null {
   const waiting = takeWaiting(context);
   if (waiting !== null) return writeChanges(context, waiting.changes, waiting.result);
-  return withScratch(() => {
-    const run = new Evaluation(context, context.command);
-    const result = run.executeCommand(false);
-    return writeChanges(context, run.changes, run.changes.isTooLarge ? TOO_LARGE : result);
-  });
+  return withScratch(evaluateOnCollection, context);
+}
+
+function evaluateOnCollection(context: CommandContext): Result | null {
+  const run = new Evaluation(context, context.command);
+  const result = run.executeCommand(false);
+  return writeChanges(context, run.changes, run.changes.isTooLarge ? TOO_LARGE : result);
 }
 
 /** The outcome of the present command, if an earlier attempt has computed it. */

@@ -116,7 +116,7 @@ function call({ store, valueBytesMax }: ReadState, bucket: number, query: Query<
 /** Pages have the stamp of the head that wrote them, and are kept as long as the bucket's keys. */
 export function pagesAt(store: VersionStore, bucket: number, point: Point, valueBytesMax: number): PageReader {
   const find = (id: string, number: number) => versionAt(store, pageSpaceOf(bucket), pageKey(id, number), point);
-  return { clockMs: stampMs(point.stamp), valueBytesMax, keepsHead: false, find };
+  return { clockMs: stampMs(point.stamp), valueBytesMax, lendsBytes: false, find };
 }
 
 /** The visible version, valid until the next look-up. A look-up would not notice a cut history, so that is walked. */

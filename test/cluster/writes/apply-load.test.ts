@@ -4,7 +4,7 @@ import { ApplyLoad } from "../../../src/cluster/writes/apply-load.ts";
 import { CopyWeight } from "../../../src/cluster/writes/copy-weight.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { COLLECTION_ROWS } from "../../../src/keys/collections/commands.ts";
-import { EMPTY_HEAD, encodeHead } from "../../../src/record/collections/head-format.ts";
+import { emptyHead, encodeHead } from "../../../src/record/collections/head-format.ts";
 import { VersionKind } from "../../../src/record/version.ts";
 import { BitCombination, encodeCombinedBits } from "../../../src/record/strings/bit-combination-format.ts";
 import { encodeArgs } from "../../../src/record/collections/call-format.ts";
@@ -161,7 +161,7 @@ function callOf(line: string, type: CommandType = CommandType.changeCollection) 
 
 /** Its memtables have the head of a collection under every key. */
 function weightWith(kind: VersionKind, count: number, byteCount: number): CopyWeight {
-  const valueBytes = encodeHead({ ...EMPTY_HEAD, first: { ...EMPTY_HEAD.first, count, byteCount } });
+  const valueBytes = encodeHead({ ...emptyHead(), first: { ...emptyHead().first, count, byteCount } });
   return new CopyWeight({ find: () => ({ kind, valueBytes, valueStart: 0, valueEnd: valueBytes.length }) as never });
 }
 

@@ -39,7 +39,7 @@ function readInPlace(store, line: string, collection = store.heads.get(line.spli
   };
   const found = { kind: collection.kind, expiryMs: 0, ...lying(collection.head) };
   const read = { metadataOnly: false, query: encodeArgs(ROWS.get(args[0]).number, args) };
-  return readCollection(found, read, { clockMs: 0, valueBytesMax: store.valueBytesMax, keepsHead: true, find });
+  return readCollection(found, read, { clockMs: 0, valueBytesMax: store.valueBytesMax, lendsBytes: true, find });
 }
 
 function readByRow(store, line: string) {

@@ -1,6 +1,6 @@
 /** A reader has no lock on pages, so their revisions must reveal that its head is outdated. */
-import { expect, test } from "bun:test";
-import { INCOMPLETE } from "../../../src/keys/collections/collection.ts";
+import { expect, spyOn, test } from "bun:test";
+import { Collection, INCOMPLETE } from "../../../src/keys/collections/collection.ts";
 import { runCall } from "../../../src/keys/collections/commands.ts";
 import { HASH_COMMANDS } from "../../../src/keys/collections/hashes.ts";
 import { VersionKind } from "../../../src/record/version.ts";
@@ -32,10 +32,10 @@ test("a read with an outdated head does not return a page of a later version", (
 
 test("an exception in a command is reported with its possible causes, and changes no key", () => {
   const store = newStore();
+  using _ = spyOn(Collection.prototype, "finish").mockImplementation(() => new Uint8Array(-1));
   const run = (keys) => {
     keys.setString("first", new Uint8Array(1));
-    keys.open("second", VersionKind.hash).finish = () => new Uint8Array(-1);
-    Object.defineProperty(keys.open("second", VersionKind.hash), "isGone", { value: false });
+    keys.open("second", VersionKind.hash).first.set("field", "value");
     return 1;
   };
   const result = runCall(store, { row: { ...ROWS.get("hset"), run }, args: [] });

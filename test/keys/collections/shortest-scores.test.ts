@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { Random } from "../../../src/core/random.ts";
 import { doubleText, scoreOfText } from "../../../src/core/text/scores.ts";
-import { scoreReply } from "../../../src/keys/collections/sorted-sets/scores.ts";
+import { scoreReply } from "../../../src/record/collections/score-text.ts";
 import { encodeReply, formed, replyBytes } from "../../../src/record/collections/reply-format.ts";
 import { encodeKeptResult } from "../../../src/record/system/session-format.ts";
 import { FIRST_SEED } from "../../seed.ts";

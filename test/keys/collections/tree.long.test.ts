@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
 import { BTree } from "../../../src/keys/collections/tree.ts";
-import { EMPTY_HEAD } from "../../../src/record/collections/head-format.ts";
 import { childrenIn, contentOf, encodeEntry } from "../../../src/record/collections/page-format.ts";
 
 const SEED = 32;
@@ -21,7 +20,7 @@ function newTree(order) {
     changed() {},
     willRead() {},
   };
-  return { tree: new BTree(order, EMPTY_HEAD.first, pages), stored };
+  return { tree: new BTree(order, pages), stored };
 }
 
 /** Some texts share a long prefix, and some are longer than a page. */

@@ -3,7 +3,7 @@
  * time that passes, the order of keys in a hash table, and what a server says about itself.
  */
 import { doubleText } from "../../../src/core/text/scores.ts";
-import { storedScoreText } from "../../../src/keys/collections/sorted-sets/scores.ts";
+import { storedScoreText } from "../../../src/record/collections/score-text.ts";
 import { hasWord, isIntended, withoutNegativeZero } from "./intended-differences.ts";
 import { partsOf } from "./reply-frames.ts";
 import { nameOf, type Step, wordAt } from "./step.ts";

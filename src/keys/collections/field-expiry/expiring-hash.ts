@@ -13,10 +13,11 @@ import {
   fieldKey,
   timeKey,
 } from "../../../record/collections/field-expiry-format.ts";
-import type { Entry } from "../../../record/collections/page-format.ts";
+import { type Entry, encodeEntry, encodePage } from "../../../record/collections/page-format.ts";
 import { VersionKind } from "../../../record/version.ts";
 import type { PageStore } from "../balance.ts";
 import type { Collection } from "../collection.ts";
+import { type EntryList, EntryListBuilder, type Shown } from "../../../record/collections/entry-list.ts";
 import type { Keyspace } from "../keyspace.ts";
 import type { BTree, Members } from "../tree.ts";
 
@@ -25,7 +26,7 @@ const SWEPT_PER_FIELD = 2;
 const SAMPLE_TRIES = 8;
 
 /** The fields of a hash, with or without expiries. `set` removes the expiry of its field. */
-export type Fields = Members & Pick<BTree, "set" | "delete">;
+export type Fields = Members & Pick<BTree, "set" | "delete" | "listAll">;
 
 /** The plain tree unless a field has an expiry. Call `finishChange` after a change. */
 export function fieldsOf(keys: Keyspace, key: string, collection: Collection): Fields {
@@ -100,6 +101,12 @@ export class ExpiringHash implements Fields {
   entries(): Entry[] {
     const expired = new Set(this.#times.slice(0, this.expiredCount).map(({ key }) => decodeTimeKey(key).field));
     return this.#values.entries().filter(({ key }) => !expired.has(key));
+  }
+
+  listAll(shown: Shown): EntryList {
+    if (!this.#mayHaveExpired) return this.#values.listAll(shown);
+    const living = this.entries().map(({ key, value }) => encodeEntry(key, value));
+    return new EntryListBuilder(shown).add(encodePage(living.join("")), 0, living.length).finish();
   }
 
   *parts(): Generator<readonly Entry[], void> {

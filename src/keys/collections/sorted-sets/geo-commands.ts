@@ -16,7 +16,8 @@ import {
   scoreRangesAround,
 } from "./geohash.ts";
 import { addScored, optionsIn } from "./member-commands.ts";
-import { doubleOf, fixedText, trimmed } from "./scores.ts";
+import { fixedText, trimmed } from "../../../record/collections/score-text.ts";
+import { doubleOf } from "./scores.ts";
 import { findSortedSet, type SortedSet, storeScored } from "./sorted-set.ts";
 
 const ORDER = "[COUNT <count> [ANY]] [ASC|DESC]";

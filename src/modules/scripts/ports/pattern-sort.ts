@@ -11,6 +11,7 @@ import type { Task } from "../lua/functions.ts";
 import { allocate, spend, spendOnBytes, STRING_BYTES } from "../lua/meter.ts";
 import type { Value } from "../lua/values.ts";
 import { COLLECTIONS_FEATURE } from "../../../record/collections/call-format.ts";
+import { itemsOf } from "../../../record/collections/reply-format.ts";
 import { rangeOf } from "../../../record/command-format.ts";
 import type { Result } from "../../../record/result.ts";
 import { Right } from "../../../record/system/access-format.ts";
@@ -33,12 +34,12 @@ export function* sortByPatterns(program: ScriptProgram, { row, args }: Call): Ta
   const step = (run: CollectionCommand["run"]) => completed(program, { row: { ...row, run }, args });
   let result = yield* step((keys) => sortElements(keys, plan));
   if (result.kind === "reply" && by !== null) {
-    const elements = result.reply as Args;
+    const elements = itemsOf(result.reply) as Args;
     const weights = yield* lookUp(program, by, elements);
     result = yield* step(() => inOrder(plan, elements, weights));
   }
   if (result.kind === "reply") {
-    const elements = result.reply as Args;
+    const elements = itemsOf(result.reply) as Args;
     const found = new Map<string, (string | null)[]>();
     for (const pattern of new Set(gets.filter(hasStar))) found.set(pattern, yield* lookUp(program, pattern, elements));
     result = yield* step((keys) => sortReply(keys, args, plan, elements, found));
