@@ -13,6 +13,7 @@ import { Want } from "../../../src/record/notice-format.ts";
 import { KINDS, randomCommand } from "../../../src/sim/collections/random-commands.ts";
 import { longTest, SCALE } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
+import { survivorsOf } from "../../survivors.ts";
 import { BUCKET, command, KIB, put, ShardHarness, START_MS } from "../shard-harness.ts";
 
 function call(args: readonly string[], modifiers = MODIFIER_BULK) {
@@ -118,4 +119,27 @@ test("a batch inserts each page and the head once, also when it is replayed", ()
   harness.stop();
   harness.reopen();
   expect(versionsOf(harness)).toEqual(versions);
+});
+
+test("closed keys keep neither their commands nor their shard", async () => {
+  const row = COLLECTION_ROWS.get("hset");
+  const { run } = row;
+  const use = () => {
+    using harness = newHarness();
+    const keys = ["a", "b", "c"];
+    harness.run(...keys.map((key) => call(["hset", key, "x", "1", "y", "2"])));
+    const { store } = harness.shard.currentParts;
+    const used = [store];
+    // A spy would keep the arguments itself.
+    row.run = (keyspace, args) => run(keyspace, used[used.push(args) - 1]);
+    try {
+      harness.run(...keys.map((key) => call(["hset", key, "x", "3"])));
+    } finally {
+      row.run = run;
+    }
+    expect(used).toHaveLength(1 + keys.length);
+    store.findKey(BUCKET, Buffer.from("c"));
+    return [...used, store.valueBytes.buffer];
+  };
+  expect(await survivorsOf(use)).toBe(0);
 });
