@@ -46,7 +46,7 @@ test("commands, reads and work with scratch memory refuse to be nested, and the 
   expect(() => withScratch(() => withScratch(() => 0, 0), 0)).toThrow(AssertionError);
   const { page } = store;
   store.page = () => readLent(store, ["hlen", "h"]);
-  expect(() => readLent(store, ["hget", "h", "a"])).toThrow("a read of a collection does not run inside another");
+  expect(() => readLent(store, ["hget", "h", "a"])).toThrow(AssertionError);
   store.page = page;
   expect(readLent(store, ["hlen", "h"]).reply).toBe(400);
 });
