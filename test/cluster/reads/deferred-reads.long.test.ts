@@ -7,6 +7,7 @@ import { logTypeOf } from "../../../src/keys/collections/writes.ts";
 import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
+import { decoded } from "../../keys/collections/memory-store.ts";
 
 /** Several times the time limit of a request. */
 const LONG_WAIT_MS = 7_000;
@@ -16,7 +17,7 @@ const NEW = "n".repeat(5_000);
 function shown(result) {
   if (result.kind === "results") return result.results.map(shown);
   if (result.kind === "version") return text(result.value);
-  return result.kind === "reply" ? result.reply : result.kind === "error" ? result.message : result.kind;
+  return result.kind === "reply" ? decoded(result.reply) : result.kind === "error" ? result.message : result.kind;
 }
 
 /** One connection to a node, whose client does not read until `resume`. */

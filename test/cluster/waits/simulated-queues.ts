@@ -2,6 +2,7 @@
 import { WaiterCalls } from "../../../src/cluster/waits/waiter-calls.ts";
 import { run } from "../../../src/core/waiting.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
+import { decoded } from "../../keys/collections/memory-store.ts";
 
 export const NAMES = ["n1", "n2", "n3"];
 
@@ -57,6 +58,6 @@ export class Queues extends SimulatedCluster {
   }
 
   ask(name: string, line: string) {
-    return this.call(name, (_, done) => this.submit(name, line, done)).reply;
+    return decoded(this.call(name, (_, done) => this.submit(name, line, done)).reply);
   }
 }

@@ -1,5 +1,7 @@
 /** Runs commands on collections without a shard. */
 import { COLLECTION_COMMANDS, nameOf, runCall } from "../../../src/keys/collections/commands.ts";
+import { EntryList } from "../../../src/record/collections/entry-list.ts";
+import { formed } from "../../../src/record/collections/reply-format.ts";
 
 export const ROWS = new Map(COLLECTION_COMMANDS.map((row) => [nameOf(row), row]));
 
@@ -55,6 +57,11 @@ export function newStore(terms = {}) {
     },
   };
   return store;
+}
+
+/** A reply as it arrives from another thread or node, where a list of entries has become its items. */
+export function decoded(reply) {
+  return reply instanceof EntryList ? (reply.form === "array" ? reply.items : formed(reply.form, reply.items)) : reply;
 }
 
 function plain(reply) {

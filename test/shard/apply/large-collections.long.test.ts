@@ -9,7 +9,7 @@ import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { RESTORED_PART } from "../../../src/record/collections/restore-format.ts";
 import { CommandType, MODIFIER_BULK } from "../../../src/record/command-format.ts";
 import { encodeTransaction } from "../../../src/record/transaction-format.ts";
-import { times } from "../../keys/collections/memory-store.ts";
+import { decoded, times } from "../../keys/collections/memory-store.ts";
 import { BUCKET, command, KIB, put, ShardHarness } from "../shard-harness.ts";
 
 function encoded(line: string) {
@@ -39,7 +39,7 @@ function inTransaction(line: string) {
 
 function read(harness: ShardHarness, line: string) {
   const { key, value: query } = encoded(line);
-  return harness.read({ type: "get", bucket: BUCKET, key: utf8(key), metadataOnly: false, query }).reply;
+  return decoded(harness.read({ type: "get", bucket: BUCKET, key: utf8(key), metadataOnly: false, query }).reply);
 }
 
 test("the log decides whether a range is cut, and whether a head with stale entries is restored", () => {

@@ -20,6 +20,7 @@ import { repair, type Replica, Replicas } from "./replicas.ts";
 import { RESTORED_PART } from "../../../src/record/collections/restore-format.ts";
 import { nearly } from "../../fuzz/target.ts";
 import { longTest } from "../../scale.ts";
+import { decoded } from "../../keys/collections/memory-store.ts";
 
 const SPACE = pageSpaceOf(BUCKET);
 const KEYS = ["a", "b", "c", "d"];
@@ -29,7 +30,7 @@ const call = (...args) =>
 const read = (replica, ...args) => {
   const query = encodeArgs(rowOf(args[0]).number, args.map(String));
   const result = replica.read({ type: "get", bucket: BUCKET, key: utf8(args[1]), metadataOnly: false, query });
-  return result.reply?.items ?? result.reply ?? result.code ?? null;
+  return decoded(result.reply) ?? result.code ?? null;
 };
 const elements = (count, tag) => Array.from({ length: count }, (_, i) => `${tag}-${i}`.padEnd(400, "."));
 
@@ -141,7 +142,7 @@ test("a command that meets a damaged page leaves head and pages undecided, and a
   for (const key of KEYS) replicas.write(call("rpush", key, "last"));
   expect(lists(broken)).toEqual(lists(whole));
   expect(storedPages(broken)).toEqual(storedPages(whole));
-  expect([read(broken, "smembers", "small"), broken.get("text")]).toEqual([["x"], "y"]);
+  expect([read(broken, "smembers", "small").items, broken.get("text")]).toEqual([["x"], "y"]);
 });
 
 test("a damaged head or page of a backup is refused or stored, and never stops the shard", () => {
