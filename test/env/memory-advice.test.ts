@@ -1,6 +1,6 @@
 /** Pages that go back to the kernel. */
 import { expect, test } from "bun:test";
-import { adviseUnneeded } from "../../src/env/memory-advice.ts";
+import { adviseUnneeded, adviseWritten } from "../../src/env/memory-advice.ts";
 
 const KIB = 1024;
 
@@ -16,3 +16,9 @@ test.skipIf(process.platform !== "linux").each([0, 1, 4095, 65_537])(
     expect(last).toBeWithin(end - 64 * KIB - 1, end);
   },
 );
+
+test("populated pages keep their content", () => {
+  const bytes = new Uint8Array(new SharedArrayBuffer(1024 * KIB)).fill(1, 0, 512 * KIB);
+  adviseWritten(bytes);
+  expect([bytes.indexOf(0), bytes.lastIndexOf(1)]).toEqual([512 * KIB, 512 * KIB - 1]);
+});

@@ -8,7 +8,7 @@ import { NewVersion } from "../../../src/engine/memtable/new-version.ts";
 import { MemtableSet } from "../../../src/engine/memtable/memtable-set.ts";
 import { createShardMemory } from "../../../src/bridge/shard-memory.ts";
 import { SharedState } from "../../../src/engine/memtable/shared-state.ts";
-import { setPageRelease } from "../../../src/core/bytes/allocation.ts";
+import { setPagePopulation, setPageRelease } from "../../../src/core/bytes/allocation.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { logIndex } from "../../../src/core/ids.ts";
 import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
@@ -229,4 +229,18 @@ test("two buffers take turns while flushes keep up, and the third serves when on
   state.noteNearlyFull(41);
   expect([main.retireSpare(), pool.rotate(), pool.rotate()]).toEqual([0, true, false]);
   expect([used.has(pool.memoryOf(42)), stampOf(main, "key40")]).toEqual([false, 40]);
+});
+
+test("the directory of an arena is populated once, and not for its first key", () => {
+  const memory = createShardMemory(4 << 20, 3);
+  const pool = new ArenaPool(new SharedState(memory.state), memory.arenas);
+  const keyCounts = [];
+  setPagePopulation(() => keyCounts.push(pool.active.keyCount));
+  try {
+    for (let i = 0; i < 1000; i++) put(pool, `key${i}`, i + 1);
+  } finally {
+    setPagePopulation(null);
+  }
+  expect(keyCounts).toHaveLength(1);
+  expect(keyCounts[0]).toBeGreaterThan(0);
 });
