@@ -95,9 +95,9 @@ export class Nodes {
   }
 
   /**
-   * The node for a query or a transaction: this leader, with two exceptions. If it is in another site, any node will do,
-   * because a near follower needs fewer round trips. If it is silent, another node is chosen, because the others still
-   * name a leader that only the client cannot reach.
+   * The node for a query or a transaction: this leader, with two exceptions. If it is in another site, any node will
+   * do, because a near follower needs fewer round trips. If it is silent, another node is chosen, because the others
+   * still name a leader that only the client cannot reach.
    */
   forQueries(leader: string | null): string | null {
     // The client's site is unknown once the configured nodes have left the cluster.

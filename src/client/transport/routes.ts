@@ -133,7 +133,7 @@ export class Routes {
   }
 }
 
-/** The most frequent name, and of equals the first. There is none if more nodes know no leader, as during an election. */
+/** The most frequent name, and of equals the first. There is none if more nodes know no leader. */
 function mostNamed(names: readonly (string | undefined)[]): string | undefined {
   const votes = new Map<string | undefined, number>();
   for (const name of names) votes.set(name, (votes.get(name) ?? 0) + 1);
