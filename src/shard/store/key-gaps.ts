@@ -94,11 +94,6 @@ export class KeyGaps {
     this.#keepLimits();
   }
 
-  /** Adds a range without dead keys, which saves only a search. It must not crowd out the other gaps. */
-  offer(bucket: number, at: ReadPoint, low: Uint8Array, high: Uint8Array): void {
-    if (this.count < GAPS_MAX / 2) this.add(bucket, { ...at, low, high, worth: NEIGHBOURS_MAX });
-  }
-
   /** A value has been written. */
   split(bucket: number, keyBytes: Uint8Array, keyStart: number, keyEnd: number): void {
     const gaps = this.#buckets.get(bucket);

@@ -132,7 +132,7 @@ test("a move that has failed among dead keys leaves no gap over visible ones", (
 test("a write outside the gaps of its bucket makes no view of its key", () => {
   const gaps = new KeyGaps();
   const at = { stamp: ZERO_STAMP, nowMs: 0 };
-  gaps.offer(BUCKET, at, utf8("c"), utf8("e"));
+  gaps.add(BUCKET, { ...at, low: utf8("c"), high: utf8("e"), worth: 8 });
   const keys = utf8("zbzezd");
   using views = spyOn(keys, "subarray");
   for (const start of [1, 3]) gaps.split(BUCKET, keys, start, start + 1);

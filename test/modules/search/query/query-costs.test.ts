@@ -8,7 +8,6 @@ import { ShardIndexes } from "../../../../src/modules/search/shard/shard-indexes
 import { Exchange } from "../../../../src/server/http/exchange.ts";
 import { TurnShares } from "../../../../src/server/port/turn-shares.ts";
 import { setWaitingCheck } from "../../../../src/shard/store/step-timer.ts";
-import { VersionStore } from "../../../../src/shard/store/version-store.ts";
 import { serve } from "../../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../../cli/run-main.ts";
 import { longTest } from "../../../scale.ts";
@@ -90,15 +89,9 @@ longTest.each([
   }
 });
 
-test("a repeated page does not search for stray and wide documents, and finds those that are written later", async () => {
+test("a repeated page finds the stray and wide documents that are written later", async () => {
   await using db = await shop(100);
   const newest = async () => (await db.remote.find(PAGE)).entries[0].key;
-  const cursorsOfPage = async () => {
-    using cursors = spyOn(VersionStore.prototype, "cursor");
-    expect(await newest()).toBe("k10099");
-    return cursors.mock.calls.length;
-  };
-  expect([await cursorsOfPage(), await cursorsOfPage()]).toEqual([2, 1]);
   const wide = Array.from({ length: 300 }, (_, n) => 1000 + n);
   for (const at of ["late", wide, "later"]) {
     await db.embedded.put("unusual", { user: 1, at });
