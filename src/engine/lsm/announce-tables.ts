@@ -4,7 +4,7 @@ import { type FoundVersion, VersionKind } from "../../record/version.ts";
 import type { Announcement } from "../cold-reads.ts";
 import { compareToTarget } from "../sstable/block-cursor.ts";
 import { BUCKET_BYTES, writeTableKey } from "../sstable/block-format.ts";
-import { FoundEntry, firstTableEndingAt, type Table } from "../sstable/table.ts";
+import { FoundEntry, firstTableEndingAt, type Table, tableFor } from "../sstable/table.ts";
 import type { Tree } from "./tree.ts";
 
 /**
@@ -28,8 +28,8 @@ export function* announceLookUp(
 ): Announcement<FoundVersion | null> {
   const target = tableKey(bucket, key);
   const tables: Table[] = [];
-  for (const search of tree.layout.searches) {
-    const table = search.tableFor(target, target.length);
+  for (const run of tree.layout.runs) {
+    const table = tableFor(run, target, target.length);
     if (table?.damage === null && table.passesFilter(keyHash)) tables.push(table);
   }
   for (const table of tables) {

@@ -14,7 +14,6 @@ import { laterStamp, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import { tableKeyBucket } from "../sstable/block-format.ts";
 import type { TableRecord } from "../manifest-format.ts";
 import type { KeyRange } from "../sstable/key-ranges.ts";
-import { RunSearch } from "./run-search.ts";
 import { firstTableEndingAt, type Table } from "../sstable/table.ts";
 
 /** Levels 0 to 6. */
@@ -38,8 +37,6 @@ export class Layout {
   readonly levelBytes: readonly number[];
   /** All runs in the order of a look-up. */
   readonly runs: readonly Run[];
-  /** For each run, its search structure. */
-  readonly searches: readonly RunSearch[];
   /** The largest stamp in runs[i] and all later ones. */
   readonly maxStampFrom: readonly Stamp[];
   /** Tables whose keys all belong to one bucket, by bucket. */
@@ -66,7 +63,6 @@ export class Layout {
     this.levels = runsOf.map(sortedRuns);
     this.levelBytes = this.levels.map((runs) => bytesOf(runs.flat()));
     this.runs = this.levels.flat();
-    this.searches = this.runs.map((run) => new RunSearch(run));
     this.maxStampFrom = suffixMaxStamps(this.runs);
     this.tablesOfOneBucket = groupByOnlyBucket(tables);
   }

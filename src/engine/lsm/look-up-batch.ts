@@ -48,7 +48,7 @@ export class LookUpBatch {
 
   /** Searches all runs for all keys. Throws CORRUPTION. */
   search(layout: Layout): void {
-    for (let run = 0; run < layout.searches.length; run++) {
+    for (let run = 0; run < layout.runs.length; run++) {
       const count = this.#passFilters(this.#chooseTables(layout, run));
       this.#chooseBlocks(count);
       this.#enterBlocks(count);

@@ -6,7 +6,7 @@ import { compareStamps, type Stamp } from "../../core/stamp.ts";
 import type { FoundVersion } from "../../record/version.ts";
 import { BUCKET_BYTES, writeTableKey } from "../sstable/block-format.ts";
 import type { Layout } from "./layout.ts";
-import { FoundEntry, type Table } from "../sstable/table.ts";
+import { FoundEntry, type Table, tableFor } from "../sstable/table.ts";
 
 export class LookUp {
   /** The table key, at the start of these bytes. */
@@ -33,11 +33,11 @@ export class LookUp {
   }
 
   /** The newest version not above `asOf`, or null. Throws CORRUPTION. */
-  search({ searches }: Layout, asOf: Stamp): FoundEntry | null {
+  search({ runs }: Layout, asOf: Stamp): FoundEntry | null {
     const { target, targetBytes, keyHash } = this;
     const tables = this.#tables;
-    const count = searches.length;
-    for (let run = 0; run < count; run++) tables[run] = searches[run]!.tableFor(target, targetBytes);
+    const count = runs.length;
+    for (let run = 0; run < count; run++) tables[run] = tableFor(runs[run]!, target, targetBytes);
     // A loop of its own, so that the waits for the filters overlap.
     let sum = 0;
     for (let run = 0; run < count; run++) sum ^= tables[run]?.warmFilter(keyHash) ?? 0;
@@ -50,10 +50,10 @@ export class LookUp {
   }
 
   /** The table of a run that may have a newer version than `found`, or null. */
-  tableIn({ searches, maxStampFrom }: Layout, run: number): Table | null {
+  tableIn({ runs, maxStampFrom }: Layout, run: number): Table | null {
     const { found } = this;
     if (found !== null && isAbove(found, maxStampFrom[run]!)) return null;
-    return this.#ifNewer(searches[run]!.tableFor(this.target, this.targetBytes));
+    return this.#ifNewer(tableFor(runs[run]!, this.target, this.targetBytes));
   }
 
   #ifNewer(table: Table | null): Table | null {

@@ -17,7 +17,7 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";
 import type { FoundVersion, VersionKind } from "../../record/version.ts";
-import { findInBlock } from "./block-cursor.ts";
+import { compareToTarget, findInBlock } from "./block-cursor.ts";
 import { BlockPlace, EntryReader, sharedBytes, tableKeyBucket } from "./block-format.ts";
 import { bloomHas, bloomLine } from "./bloom.ts";
 import { DirectBlocks } from "./direct-blocks.ts";
@@ -460,4 +460,13 @@ export function firstTableEndingAt(
     }
   }
   return low;
+}
+
+/** The table of a run whose range contains the target, or null. */
+export function tableFor(run: readonly Table[], target: Uint8Array, targetBytes: number): Table | null {
+  const index = firstTableEndingAt(run, target, targetBytes);
+  if (index === run.length) return null;
+  const table = run[index]!;
+  const { smallest } = table.footer;
+  return compareToTarget(smallest, 0, smallest.length, target, targetBytes) <= 0 ? table : null;
 }

@@ -11,8 +11,7 @@ import { BlockCache } from "../../../src/engine/sstable/block-cache.ts";
 import { DirectFiles } from "../../../src/engine/sstable/direct-files.ts";
 import type { TableRecord } from "../../../src/engine/manifest-format.ts";
 import { RunCursor } from "../../../src/engine/lsm/cursors/run-cursor.ts";
-import { RunSearch } from "../../../src/engine/lsm/run-search.ts";
-import { FoundEntry, Table } from "../../../src/engine/sstable/table.ts";
+import { FoundEntry, Table, tableFor } from "../../../src/engine/sstable/table.ts";
 import { TableWriter } from "../../../src/engine/sstable/table-writer.ts";
 import type { BlockChecks, TreeIdentity } from "../../../src/engine/tree-options.ts";
 import { GOLDEN_PACKED_TABLE, GOLDEN_TABLE } from "../support/golden.ts";
@@ -54,7 +53,7 @@ function lookUp(run: readonly Table[], bucket: number, key: Uint8Array): FoundEn
   const target = new Uint8Array(key.length + 4);
   writeTableKey(target, bucket, key);
   const found = new FoundEntry();
-  const table = new RunSearch(run).tableFor(target, target.length);
+  const table = tableFor(run, target, target.length);
   return table?.find(target, target.length, murmur3(key, 0, key.length, bucket), MAX_STAMP, found) === true
     ? found
     : null;

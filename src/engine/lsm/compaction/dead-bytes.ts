@@ -10,7 +10,7 @@
 import { isAbove, stampMs, stampOf } from "../../../core/stamp.ts";
 import { VersionKind } from "../../../record/version.ts";
 import { type Layout, overlapping } from "../layout.ts";
-import type { Table } from "../../sstable/table.ts";
+import { type Table, tableFor } from "../../sstable/table.ts";
 import type { Merge } from "./compaction-choice.ts";
 import { mergedTables } from "./compaction-pick.ts";
 import type { DropRule } from "./job.ts";
@@ -92,8 +92,8 @@ export function fateOf(probe: Probe, outlook: Outlook): Fate {
 }
 
 /** The tables for which a job has to keep a tombstone (older-ranges.ts). The probe's own is among them. */
-function coveredBy(probe: Probe, { searches }: Layout): readonly Table[] {
-  const tables = searches.flatMap((search) => search.tableFor(probe.tableKey, probe.tableKey.length) ?? []);
+function coveredBy(probe: Probe, { runs }: Layout): readonly Table[] {
+  const tables = runs.flatMap((run) => tableFor(run, probe.tableKey, probe.tableKey.length) ?? []);
   return tables.filter(({ footer }) => !isAbove(footer.minStamp, stampOf(probe)));
 }
 

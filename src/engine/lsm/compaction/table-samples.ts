@@ -22,7 +22,7 @@ import { BlockCursor } from "../../sstable/block-cursor.ts";
 import { BlockPlace, BUCKET_BYTES, restartArray, writeTableKey } from "../../sstable/block-format.ts";
 import { DirectBlocks } from "../../sstable/direct-blocks.ts";
 import { DirectFiles } from "../../sstable/direct-files.ts";
-import { FoundEntry, type Table } from "../../sstable/table.ts";
+import { FoundEntry, type Table, tableFor } from "../../sstable/table.ts";
 import type { ValueFiles } from "../../value-log/value-files.ts";
 import { ValuePointer } from "../../value-log/value-pointer-format.ts";
 import type { JobHome } from "./rewrite-job.ts";
@@ -115,8 +115,8 @@ export class TableSamples {
     const found = this.#found;
     let newest: PlacedHead | null = null;
     let stamp = known === null ? ZERO_STAMP : stampOf(known);
-    for (const search of this.#layout().searches) {
-      const table = search.tableFor(tableKey, tableKey.length);
+    for (const run of this.#layout().runs) {
+      const table = tableFor(run, tableKey, tableKey.length);
       if (table === null || table === known?.table || !isAbove(table.footer.maxStamp, stamp)) continue;
       if (caught(() => table.find(tableKey, tableKey.length, keyHash, MAX_STAMP, found)) !== true) continue;
       if (!isAbove(stampOf(found), stamp)) continue;

@@ -1,8 +1,7 @@
 import { expect, test } from "bun:test";
 import { compareBytes } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
-import { RunSearch } from "../../../src/engine/lsm/run-search.ts";
-import type { Table } from "../../../src/engine/sstable/table.ts";
+import { type Table, tableFor } from "../../../src/engine/sstable/table.ts";
 import { scaled } from "../../scale.ts";
 
 /** The part of a table that a search uses. */
@@ -10,7 +9,7 @@ function tableOf(smallest: Uint8Array, largest: Uint8Array): Table {
   return { footer: { smallest, largest } } as Table;
 }
 
-/** Keys that share much: few different bytes, lengths around the size of a head, and zeros, as which ends are read. */
+/** Keys that share much: they have few different bytes, and some begin with others. */
 function randomKey(random: Random, common: Uint8Array): Uint8Array {
   const own = Uint8Array.from({ length: random.below(10) }, () => random.below(3));
   return Uint8Array.from([...common, ...own]);
@@ -31,7 +30,6 @@ test("finds the one table that spans a key, as looking at all of them does", () 
     if (round % 3 === 0) keys.push(Uint8Array.of(9, 9, 9, 9, 1));
     const run: Table[] = [];
     for (let i = 0; i < keys.length; i += 2) run.push(tableOf(keys[i]!, keys[i + 1] ?? keys[i]!));
-    const search = new RunSearch(run);
     const targets = [...keys, ...Array.from({ length: 60 }, () => randomKey(random, common))];
     targets.push(...Array.from({ length: 20 }, () => randomKey(random, common.subarray(0, 3))));
     for (const target of targets) {
@@ -40,7 +38,7 @@ test("finds the one table that spans a key, as looking at all of them does", () 
       );
       // Bytes after the target are ignored.
       const longer = Uint8Array.from([...target, 1, 2]);
-      expect(search.tableFor(longer, target.length)).toBe(spans ?? null);
+      expect(tableFor(run, longer, target.length)).toBe(spans ?? null);
     }
   }
 });
@@ -48,8 +46,7 @@ test("finds the one table that spans a key, as looking at all of them does", () 
 test("a run of one key finds that key only", () => {
   const key = Uint8Array.of(0, 0, 0, 1, 7, 7);
   const table = tableOf(key, key);
-  const search = new RunSearch([table]);
-  expect(search.tableFor(key, key.length)).toBe(table);
-  expect(search.tableFor(key, key.length - 1)).toBeNull();
-  expect(search.tableFor(Uint8Array.of(...key, 0), key.length + 1)).toBeNull();
+  expect(tableFor([table], key, key.length)).toBe(table);
+  expect(tableFor([table], key, key.length - 1)).toBeNull();
+  expect(tableFor([table], Uint8Array.of(...key, 0), key.length + 1)).toBeNull();
 });
