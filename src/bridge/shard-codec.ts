@@ -56,7 +56,6 @@ export function encodeRequest(
       into.u64(request.commitIndex);
       into.u64(request.applyThrough);
       into.u8(request.wantResults ? 1 : 0);
-      into.u8(request.mayHoldReports === true ? 1 : 0);
       into.u32(request.entries.length);
       for (const entry of request.entries) into.u32(entry.length);
       for (const entry of request.entries) attach(entry);
@@ -92,7 +91,6 @@ export function decodeRequest(from: ByteReader): ShardRequest {
         commitIndex: logIndex(from.u64()),
         applyThrough: logIndex(from.u64()),
         wantResults: from.flag(),
-        mayHoldReports: from.flag(),
         entries: decodeEntries(from),
       };
     case REQUEST.commit:

@@ -23,8 +23,7 @@ export type ShardRequest =
   /**
    * Consecutive verified entries, to be written as one group and made durable. A lower index than the log's last
    * supersedes existing entries. The shard may then apply entries up to `applyThrough` itself. With `wantResults` it
-   * sends the results of their commands when it applies them. With `mayHoldReports` nothing waits for its replies
-   * `applied` without results, until the next `append` or `commit`.
+   * sends the results of their commands when it applies them.
    */
   | {
       readonly type: "append";
@@ -32,7 +31,6 @@ export type ShardRequest =
       readonly commitIndex: LogIndex;
       readonly applyThrough: LogIndex;
       readonly wantResults: boolean;
-      readonly mayHoldReports?: boolean;
     }
   | { readonly type: "commit"; readonly commitIndex: LogIndex }
   | { readonly type: "saveHardState"; readonly term: Term; readonly vote: NodeId }

@@ -9,7 +9,7 @@
  *   anything else, or is long    at once                          at once
  *
  * A timer sends the index when no more entries follow. A read, a question or a listener that needs the applied state
- * ends the delay. While nothing waits, the shard also holds back its reports of applied entries (shard/held-report.ts).
+ * ends the delay.
  *
  * The delay changes no answer, because everything that needs an entry waits until it is applied. Main thread only.
  */
@@ -69,8 +69,6 @@ export class CommitDelay {
   #announcedIndex = 0;
   /** The bytes that were appended since the shard last got the commit index. */
   #groupBytes = 0;
-  /** Whether the last request allowed the shard to hold back its reports. */
-  #holdsReports = false;
   #isTimerSet = false;
   /** Whether entries were appended since the timer was set. */
   #hasAppended = false;
@@ -105,11 +103,9 @@ export class CommitDelay {
         commitIndex: told,
         applyThrough,
         wantResults: isLeader,
-        mayHoldReports: !isAwaited,
       });
       if (isDue) this.#groupBytes = 0;
       this.sentIndex = applyThrough;
-      this.#holdsReports = !isAwaited;
       this.#hasAppended = true;
     } else if (isAwaited) this.flush();
     this.#setTimerIfNeeded();
@@ -126,13 +122,12 @@ export class CommitDelay {
     this.#group.raft.announce(index + PROMPT_ENTRIES);
   }
 
-  /** Lets the shard apply and report all that is committed. */
+  /** Lets the shard apply all that is committed. */
   flush(): void {
-    if (this.#commitIndex <= this.sentIndex && !this.#holdsReports) return;
+    if (this.#commitIndex <= this.sentIndex) return;
     this.#group.link.send({ type: "commit", commitIndex: this.#commitIndex });
     this.sentIndex = Math.max(this.sentIndex, this.#commitIndex);
     this.#groupBytes = 0;
-    this.#holdsReports = false;
   }
 
   /** Called when the shard's data has been replaced. `knownCommit` is the commit index of the new data. */

@@ -53,7 +53,6 @@ test("a stream of puts sends nothing but appends, and the shard applies them in 
   }
   expect(answers).toEqual(Array(40).fill("ok"));
   expect(new Set([...sent, ...requests].map(({ type }) => type))).toEqual(new Set(["append"]));
-  expect(requests.every(({ mayHoldReports }) => mayHoldReports)).toBe(true);
   expect(applied.size).toBe(3);
 });
 
@@ -119,10 +118,9 @@ test.each([
 });
 
 test.each(["hasListeners", "hasWaiters"])("nothing is delayed while the group %s", (flag) => {
-  const { group, requests, commit } = lead();
+  const { group, commit } = lead();
   group[flag] = true;
   expect(commit(put(text("k"), text("v")))).toBe(group.appliedIndex);
-  expect(requests[0].mayHoldReports).toBe(false);
 });
 
 test("a single voter applies every entry at once", () => {
