@@ -38,6 +38,8 @@ interface Common {
   readonly sharesKey?: true;
   /** Its requests take long to simulate, so each client makes fewer. */
   readonly isHeavy?: true;
+  /** The requests of each client in a crowd, if the usual number is too small. */
+  readonly crowdRounds?: number;
   /** The set-ups in which it does not run. */
   readonly skips?: { readonly reason: string; readonly has: (setUp: SetUp) => boolean };
 }
@@ -297,6 +299,8 @@ export const LOADS: Record<string, Load> = {
   },
   "sign-up": {
     isHeavy: true,
+    // A single round mostly measures at which of its requests the node begins to share its turns among the buckets.
+    crowdRounds: 3,
     unique: "email",
     before: QUEUES,
     call: (db, { key }, attempted) =>

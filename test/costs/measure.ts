@@ -103,7 +103,8 @@ export async function measure(cell: Cell, load: Load = LOADS[cell.load]): Promis
   cluster.maintain("compact");
 
   using counters = startCounting();
-  const rounds = (load.isHeavy ? HEAVY_ROUNDS : ROUNDS)[cell.clients > CLIENTS ? "crowd" : "usual"];
+  const { usual, crowd } = load.isHeavy ? HEAVY_ROUNDS : ROUNDS;
+  const rounds = cell.clients > CLIENTS ? (load.crowdRounds ?? crowd) : usual;
   const startMs = cluster.scheduler.nowMs;
   await trial.run(async (request) => {
     for (let round = 0; round < rounds; round++) await request(round > 0);
