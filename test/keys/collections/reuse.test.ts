@@ -92,6 +92,16 @@ test("a reply holds no more bytes than it counts", () => {
   }
 });
 
+test("an item of a long reply keeps little else alive, since a script counts only the item", () => {
+  const store = filled();
+  store.run(["hset", "h", "long", "w".repeat(5_000)]);
+  const { reply } = readLent(store, ["hgetall", "h"]);
+  using strings = spyOn(Buffer.prototype, "latin1Slice");
+  const expected = [...FIELDS.flatMap((field) => [field, "v".repeat(100)]), "long", "w".repeat(5_000)];
+  expect(itemsOf(reply).toSorted()).toEqual(expected.toSorted());
+  expect(Math.max(...strings.mock.calls.map(([start, end]) => end - start))).toBeLessThan(5_100);
+});
+
 test("a split makes no string of a long member, also if another member has the same hash", () => {
   const store = newStore();
   const [long, other] = COLLIDING.map((start) => start + "x".repeat(100_000));
