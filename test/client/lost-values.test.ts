@@ -240,3 +240,11 @@ test("a schema does not turn a promise into its defaults, unless it awaits the p
   await db.bucket("counts", { schema: z.promise(schema) }).put("c", Promise.resolve({ n: 1 }));
   expect(await plain.getMany(["a", "c"])).toEqual([undefined, { n: 1 }]);
 });
+
+test("a promise does not pass for the fields of a hash or of a stream's entry", async () => {
+  await using db = await inMemory();
+  await db.buckets.create("fields");
+  const fields = Promise.resolve({ a: 1 });
+  await expect(db.bucket("fields").asHash("h").setMany(fields)).rejects.toThrow("await it first");
+  await expect(db.bucket("fields").asStream("s").add(fields)).rejects.toThrow("await it first");
+});

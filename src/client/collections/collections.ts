@@ -137,13 +137,19 @@ function waitOptionsIn([first, ...others]: readonly unknown[]): WaitOptions {
   return others.length === 0 && Object.prototype.toString.call(first) === "[object Object]" ? first! : {};
 }
 
+/** A promise would pass for an object without fields. */
+function fieldsOf<T>(fields: Readonly<Record<string, T>>): [string, T][] {
+  if (fields instanceof Promise) throw new InvalidArgumentError("the fields are a Promise; await it first");
+  return Object.entries(fields);
+}
+
 const LIST: Queue = { of: "list", count: (send) => send("llen").then(Number) };
 const SET: Queue = { of: "set", count: (send) => send("scard").then(Number) };
 const SORTED_SET: Queue = { of: "zset", count: (send) => send("zcard").then(Number) };
 
 export function hashOf<T>(calls: CollectionCalls<T>): Hash<T> {
   const setMany: Hash<T>["setMany"] = async (given) => {
-    const entries = Symbol.iterator in given ? [...given] : Object.entries(given);
+    const entries = Symbol.iterator in given ? [...given] : fieldsOf(given);
     const [names, values] = [entries.map(([name]) => name), entries.map(([, value]) => value)];
     return entries.length === 0 ? 0 : Number(await calls.writeValues("hset", [], values, names));
   };
@@ -230,7 +236,8 @@ export function streamOf<T>(calls: CollectionCalls<T>): Stream<T> {
     size: () => calls.read("xlen").then(Number),
     async add(fields, { maxLength } = {}) {
       const before = maxLength === undefined ? ["*"] : ["MAXLEN", maxLength, "*"];
-      return textOf(await calls.writeValues("xadd", before, Object.values(fields), Object.keys(fields)));
+      const values = fieldsOf(fields).map(([, value]) => value);
+      return textOf(await calls.writeValues("xadd", before, values, Object.keys(fields)));
     },
     range,
     delete: (...ids) => calls.writeEach("xdel", ids),
