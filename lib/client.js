@@ -683,7 +683,8 @@ function parseSettings(given) {
     const row = BUCKET_SETTINGS.find((known) => known.name === name);
     if (row === undefined)
       return `this build has no bucket setting ${JSON.stringify(name)}`;
-    const value = typeof text === "object" ? null : row.type.parse(String(text));
+    const isText = typeof text !== "object" && (typeof text !== "boolean" || row.type !== GROUP);
+    const value = isText ? row.type.parse(String(text)) : null;
     if (value === null)
       return `${name} is ${row.type.syntax}`;
     settings[row.field] = value;
@@ -3596,10 +3597,11 @@ class Scratch {
   constructor(byteCount) {
     this.leftBytes = this.#byteCount = byteCount;
   }
-  during(work) {
+  during(work, input) {
+    assert(current === null, "work with scratch memory is not nested");
     current = this;
     try {
-      return work();
+      return work(input);
     } finally {
       current = null;
     }
@@ -3610,14 +3612,17 @@ class Scratch {
     return new Uint8Array(this.#buffer, this.leftBytes, byteCount);
   }
   clear() {
+    if (overwritesReused && this.#buffer !== null)
+      new Uint8Array(this.#buffer).fill(OVERWRITTEN_BYTE, this.leftBytes);
     this.leftBytes = this.#byteCount;
   }
   keep() {
     this.#buffer = null;
   }
 }
-var SLAB_BYTES, slab, usedBytes = 0, SCRATCH_BYTES, COMMAND_SCRATCH, current = null;
+var SLAB_BYTES, slab, usedBytes = 0, OVERWRITTEN_BYTE = 219, overwritesReused = false, SCRATCH_BYTES, COMMAND_SCRATCH, current = null;
 var init_slab_bytes = __esm(() => {
+  init_assert();
   init_allocation();
   SLAB_BYTES = 16 * 1024;
   slab = new ArrayBuffer(0);
@@ -3646,6 +3651,7 @@ class EntryInPlace {
 
 class PageBuffer {
   count = 0;
+  clearCount = 0;
   keys = new Uint8Array(FIRST_BYTES);
   values = new Uint8Array(FIRST_BYTES);
   positionStarts = new Uint32Array(FIRST_HITS);
@@ -3654,6 +3660,7 @@ class PageBuffer {
   expiries = [];
   clear() {
     this.count = 0;
+    this.clearCount = this.clearCount + 1 | 0;
     if (this.values.length > KEPT_BYTES_MAX)
       this.values = new Uint8Array(FIRST_BYTES);
     if (this.keys.length > KEPT_BYTES_MAX)
@@ -3724,6 +3731,7 @@ class PageBuffer {
 }
 var KEPT_BYTES_MAX, FIRST_BYTES = 4096, FIRST_HITS = 128;
 var init_page_buffer = __esm(() => {
+  init_assert();
   init_bytes();
   init_slab_bytes();
   KEPT_BYTES_MAX = 1024 * 1024;
@@ -4300,6 +4308,12 @@ class SocketChannel {
   get underway() {
     return this.#sent.size + this.#held.size;
   }
+  pingIfSilent() {
+    const isSilent = this.#silentLooks > 0 && this.#sent.size > 0;
+    if (isSilent)
+      this.#encode(this.#freeId(), { type: "ping", deadlineMs: 0 });
+    return isSilent;
+  }
   send(request, sink) {
     const id = this.#freeId();
     if (this.#isClosed)
@@ -4507,7 +4521,7 @@ function helloOf(settings, credentials) {
     watchesTopology: true
   };
 }
-var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.9.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT, LASTING;
+var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.10.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT, LASTING;
 var init_socket_channel = __esm(() => {
   init_bytes();
   init_byte_writer();
@@ -5017,6 +5031,15 @@ class Nodes {
     if (other !== null || avoided === null)
       return other;
     return this.has(avoided) ? avoided : null;
+  }
+  forQueries(leader) {
+    if (leader === null || this.#near.length > 0 && !this.isNear(leader))
+      return null;
+    const channel = this.#pools.find((pool) => pool.name === leader)?.pick();
+    return channel?.pingIfSilent?.() === true ? this.besides(leader) : leader;
+  }
+  besides(name) {
+    return this.channelThat(({ node }) => node !== name)?.node ?? null;
   }
   has(channel) {
     return this.#pools.some((pool) => pool.has(channel));
@@ -5597,15 +5620,10 @@ class Routes {
     return this.#leaders[shard] ?? null;
   }
   #chooseLeaders() {
-    const reports = [...this.#reports.values()].reverse();
+    const members = new Set(this.#topology?.members.map(({ name }) => name));
+    const reports = [...this.#reports].flatMap(([node, leaders]) => members.has(node) ? [leaders] : []).reverse();
     const shardCount = Math.max(0, ...reports.map(({ length }) => length));
-    this.#leaders = Array.from({ length: shardCount }, (_, shard) => {
-      const votes = new Map;
-      for (const { [shard]: name } of reports)
-        if (name !== undefined)
-          votes.set(name, (votes.get(name) ?? 0) + 1);
-      return [...votes].sort(([, a], [, b]) => b - a)[0]?.[0];
-    });
+    this.#leaders = Array.from({ length: shardCount }, (_, shard) => mostNamed(reports.flatMap((leaders) => leaders.slice(shard, shard + 1))));
   }
   #placeOf(bucket) {
     const now = performance.now();
@@ -5624,6 +5642,13 @@ class Routes {
     });
     return entry.place;
   }
+}
+function mostNamed(names) {
+  const votes = new Map;
+  for (const name of names)
+    votes.set(name, (votes.get(name) ?? 0) + 1);
+  const most = Math.max(...votes.values());
+  return names.find((name) => name !== undefined && votes.get(name) === most);
 }
 var PLACE_AGE_MS_MAX = 60000, POINTS_DRAWN_MAX;
 var init_routes = __esm(() => {
@@ -5769,8 +5794,8 @@ __export(exports_retrying_caller, {
 function plainCall(kind, request, node = null) {
   return { kind, byteCount: 0, leader: () => node, request: (deadlineMs) => ({ ...request, deadlineMs }) };
 }
-function bucketRead({ routes }, request) {
-  return { ...plainCall("read", request), leader: () => routes.leaderOfAll(request.bucket) };
+function bucketRead({ nodes, routes }, request) {
+  return { ...plainCall("read", request), leader: () => nodes.forQueries(routes.leaderOfAll(request.bucket)) };
 }
 
 class RetryingCaller {
@@ -6483,7 +6508,7 @@ class Walk {
     const refusers = new Set;
     let preferred = null;
     if (this.#stream === null)
-      preferred = isQuorum ? nodes.nearNode() : routes.leaderOfAll(this.#request.bucket);
+      preferred = isQuorum ? nodes.nearNode() : nodes.forQueries(routes.leaderOfAll(this.#request.bucket));
     for (let attempt = 0;; attempt++) {
       const stream = this.#stream ?? await this.#open(preferred, avoided, deadline);
       const outcome = await stream.next(deadline);
@@ -7009,9 +7034,14 @@ var init_queue_taker = __esm(() => {
 function waitOptionsIn([first, ...others]) {
   return others.length === 0 && Object.prototype.toString.call(first) === "[object Object]" ? first : {};
 }
+function fieldsOf2(fields) {
+  if (fields instanceof Promise)
+    throw new InvalidArgumentError("the fields are a Promise; await it first");
+  return Object.entries(fields);
+}
 function hashOf(calls) {
   const setMany = async (given) => {
-    const entries = Symbol.iterator in given ? [...given] : Object.entries(given);
+    const entries = Symbol.iterator in given ? [...given] : fieldsOf2(given);
     const [names, values] = [entries.map(([name]) => name), entries.map(([, value]) => value)];
     return entries.length === 0 ? 0 : Number(await calls.writeValues("hset", [], values, names));
   };
@@ -7089,7 +7119,8 @@ function streamOf(calls) {
     size: () => calls.read("xlen").then(Number),
     async add(fields, { maxLength } = {}) {
       const before = maxLength === undefined ? ["*"] : ["MAXLEN", maxLength, "*"];
-      return textOf(await calls.writeValues("xadd", before, Object.values(fields), Object.keys(fields)));
+      const values = fieldsOf2(fields).map(([, value]) => value);
+      return textOf(await calls.writeValues("xadd", before, values, Object.keys(fields)));
     },
     range,
     delete: (...ids) => calls.writeEach("xdel", ids),
@@ -7493,7 +7524,7 @@ function firstUndefined(given, used, names) {
 function refuseUndefined(call, given, used, names) {
   const name = firstUndefined(given, used, names);
   if (name !== undefined)
-    throw new InvalidArgumentError(`${name} of ${call} is undefined; nothing was deleted`);
+    throw new InvalidArgumentError(`${name} of ${call} is ${Reflect.get(given, name)}; nothing was deleted`);
 }
 var LOGICAL_OPERATORS;
 var init_narrowing = __esm(() => {
@@ -8039,7 +8070,7 @@ class DateSearch {
     if (open.length === 0)
       return;
     const found = open.filter((one) => !this.#dated.has(one));
-    const fields = fieldsOf2(open);
+    const fields = fieldsOf3(open);
     const singles = fields.length < open.length && open.length <= SINGLES_MAX ? open.map((one) => [one]) : [];
     const choose = (strings) => {
       for (const one of open)
@@ -8180,14 +8211,14 @@ function without(tried, troubled) {
       rest.delete(one);
   return rest;
 }
-function fieldsOf2(candidates) {
+function fieldsOf3(candidates) {
   const fields = new Map;
   for (const one of candidates)
     fields.get(one.field)?.push(one) ?? fields.set(one.field, [one]);
   return [...fields.values()];
 }
 function groupsOf(candidates) {
-  const parts = candidates.length <= SINGLES_MAX ? candidates.map((one) => [one]) : fieldsOf2(candidates);
+  const parts = candidates.length <= SINGLES_MAX ? candidates.map((one) => [one]) : fieldsOf3(candidates);
   return [candidates, ...parts.length > 1 ? parts.slice(0, FIELDS_MAX2) : []];
 }
 function combinationsOf(items, countMax) {
@@ -8390,8 +8421,11 @@ async function deleteFound(target, given, fetch) {
     options.after = null;
   if (options.offset === null)
     options.offset = undefined;
-  const unknown = Object.keys(options).filter((name) => !Object.hasOwn(FIND_OPTIONS, name));
-  refuseUndefined(CALL2, given, options, ["where", "prefix", "offset", ...unknown]);
+  const others = Object.keys(options).filter((name) => !Object.hasOwn(FIND_OPTIONS, name));
+  const unknown = firstUndefined(given, options, others);
+  if (unknown !== undefined)
+    throw new InvalidArgumentError(`${CALL2} has no option '${unknown}'; nothing was deleted`);
+  refuseUndefined(CALL2, given, options, ["where", "prefix", "offset"]);
   const { calls } = target;
   const { isInTransaction } = calls;
   const keysOnly = isInTransaction || options.keysOnly === true && options.index !== undefined;
@@ -11749,7 +11783,7 @@ class TransactionAttempt {
   }
   async#beginWith(first) {
     const { nodes, routes } = this.#caller;
-    const leader = leaderFor(routes, first);
+    const leader = nodes.forQueries(leaderFor(routes, first));
     if (leader !== null || !nodes.has(this.#channel))
       this.#channel = nodes.channelTo(leader, null) ?? this.#channel;
     const begin = this.#beginning();
@@ -12044,7 +12078,7 @@ async function commit(caller, attempt, deadline) {
     if (error?.retry !== "unknown" || deadline.over !== null)
       return error;
     if (error.code !== "SESSION_GONE")
-      return await settle(caller, claim, error, deadline);
+      return await settle(caller, attempt.channel.node, claim, error, deadline);
     caller.sessions.gone(claim.session);
     return new UnavailableError("the session had ended; nothing was done");
   } finally {
@@ -12071,8 +12105,8 @@ async function lateOutcome(sent, deadline) {
   grace.release();
   return outcome ?? deadlineError(grace.over === "abort" ? grace : deadline, true, null);
 }
-async function settle(caller, { once, session }, doubt, deadline) {
-  const call = plainCall("read", { type: "settle", once });
+async function settle(caller, node, { once, session }, doubt, deadline) {
+  const call = { ...plainCall("read", { type: "settle", once }), leader: () => caller.nodes.besides(node) };
   const { remainingMs: timeoutMs, signal } = deadline;
   try {
     const { value } = await caller.perform(call, signal === null ? { timeoutMs } : { timeoutMs, signal }, ["flag"]);
