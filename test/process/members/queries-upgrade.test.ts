@@ -1,5 +1,6 @@
 /** Queries during a rolling upgrade from the release before shards planned them. */
 import { afterEach, expect, test } from "bun:test";
+import { dirname, join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { connect } from "../../../src/client.ts";
 import { bytes } from "../../../src/client/codec.ts";
@@ -21,7 +22,7 @@ let cluster: TestCluster | undefined;
 
 afterEach(() => cluster?.stop());
 
-const connectTo = (node: number) => connect({ nodes: [cluster.targets.split(",")[node]], ...LONG_CONNECT_TIMEOUTS });
+const optionsFor = (node: number) => ({ nodes: [cluster.targets.split(",")[node]], ...LONG_CONNECT_TIMEOUTS });
 
 /** The reads of indexes that the node has sent for its clients. */
 async function readsOf(node: number): Promise<number> {
@@ -31,18 +32,22 @@ async function readsOf(node: number): Promise<number> {
   return Number(/index_reads:(\d+)/.exec(info)[1]);
 }
 
-/** Each page comes through another client than its cursor. */
-async function compareQueries(random: Random, documents: Map<string, unknown>, label: string): Promise<void> {
-  await using first = await connectTo(0);
-  await using last = await connectTo(2);
-  const buckets = [first, last].map((db) => db.bucket("docs", { codec: bytes }));
+/**
+ * Each page comes through another client than its cursor. This build's client asks the leader, so only the release's
+ * clients make a follower answer.
+ */
+async function compareQueries(oldClient, random: Random, documents: Map<string, unknown>, label: string) {
+  await using first = await oldClient.connect(optionsFor(0));
+  await using last = await oldClient.connect(optionsFor(2));
+  await using current = await connect(optionsFor(1));
+  const buckets = [first, last, current].map((db) => db.bucket("docs", { codec: bytes }));
   const readsBefore = [await readsOf(0), await readsOf(2)];
   for (let left = 30; left > 0; left--) {
     const query = { ...awkwardQuery(random), orderBy: random.pick(["s", "n"]), limit: 20 };
     const wanted = modelHits(documents, query);
     const keys = [];
     for (let turn = left, after = null; turn === left || (after !== null && keys.length <= wanted.length); turn++) {
-      const page = await buckets[turn % 2].find({ ...query, after });
+      const page = await buckets[turn % buckets.length].find({ ...query, after });
       keys.push(...page.entries.map(({ key }) => key));
       after = page.cursor;
     }
@@ -57,12 +62,13 @@ test.skipIf(!isInHistory(RELEASE))("members of both builds answer queries, which
   const seed = newSeed();
   const random = new Random(seed);
   using old = unpackBuild(RELEASE);
+  const oldClient = await import(join(dirname(old.main), "client.ts"));
   cluster = await TestCluster.start({ nodes: 3, shards: 1, program: old.main });
   const documents = new Map();
   const unbuilt = Object.entries(INDEXES);
   const writeAndCompare = async (leader: number, label: string) => {
     await cluster.handOver(leader);
-    await using db = await connectTo(0);
+    await using db = await connect(optionsFor(0));
     if (documents.size === 0) await db.buckets.create("docs", { placement: "single" });
     const docs = db.bucket("docs", { codec: bytes });
     const written = new Map(Array.from({ length: 150 }, () => [`k${random.below(300)}`, awkwardDocument(random)]));
@@ -70,7 +76,7 @@ test.skipIf(!isInHistory(RELEASE))("members of both builds answer queries, which
     for (const [key, value] of written) documents.set(key, parsed(value));
     const [name, definition] = unbuilt.shift();
     await docs.indexes.create(name, definition);
-    await compareQueries(random, documents, `seed ${seed}, ${label}`);
+    await compareQueries(oldClient, random, documents, `seed ${seed}, ${label}`);
     for (const index of await docs.indexes.list()) expect((await docs.indexes.verify(index.name)).ok).toBe(true);
   };
   await cluster.replace(0, MAIN);
