@@ -1,17 +1,16 @@
 /** Finds objects that something still refers to. */
+import { until } from "./until.ts";
 
-/** A stale word on the stack may keep an object for a while, and a real reference keeps it in every round. */
-const ROUNDS_MAX = 10;
-
-/** How many of the objects that `use` returns outlive full collections. */
-export async function survivorsOf(use: () => readonly object[]): Promise<number> {
-  let references = weakly(use);
-  for (let round = 0; round < ROUNDS_MAX && references.length > 0; round++) {
-    await new Promise(setImmediate);
+/**
+ * Resolves once the objects that `use` returns have been collected. A stale word on the stack or an unfinished
+ * compilation may keep an object for a while, but only a real reference keeps it for good.
+ */
+export async function untilCollected(use: () => readonly object[]): Promise<void> {
+  const references = weakly(use);
+  await until(() => {
     Bun.gc(true);
-    references = references.filter((reference) => reference.deref() !== undefined);
-  }
-  return references.length;
+    return references.every((reference) => reference.deref() === undefined);
+  }, 1);
 }
 
 function weakly(use: () => readonly object[]): WeakRef<object>[] {

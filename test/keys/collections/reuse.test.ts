@@ -11,7 +11,7 @@ import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { EntryCursor, encodeEntry, encodePage } from "../../../src/record/collections/page-format.ts";
 import { itemsOf, replyBytes } from "../../../src/record/collections/reply-format.ts";
 import { VersionKind } from "../../../src/record/version.ts";
-import { survivorsOf } from "../../survivors.ts";
+import { untilCollected } from "../../survivors.ts";
 import { newStore, ROWS, times } from "./memory-store.ts";
 import { COLLIDING } from "./varied-commands.ts";
 
@@ -70,9 +70,9 @@ test("the thread's objects keep neither the database nor its heads and pages", a
     last(store);
     return [store, store.heads.get("h").head, ...[...store.pages.values()].filter(Boolean)];
   };
-  expect(await survivorsOf(use((store) => store.run("hset h field7 v")))).toBe(0);
-  expect(await survivorsOf(use((store) => store.run("hincrby h field7 1")))).toBe(0);
-  expect(await survivorsOf(use((store) => readLent(store, ["hgetall", "h"])))).toBe(0);
+  await untilCollected(use((store) => store.run("hset h field7 v")));
+  await untilCollected(use((store) => store.run("hincrby h field7 1")));
+  await untilCollected(use((store) => readLent(store, ["hgetall", "h"])));
 });
 
 test("a reply owns its bytes, although the head and the pages were lent", () => {

@@ -13,7 +13,7 @@ import { Want } from "../../../src/record/notice-format.ts";
 import { KINDS, randomCommand } from "../../../src/sim/collections/random-commands.ts";
 import { longTest, SCALE } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
-import { survivorsOf } from "../../survivors.ts";
+import { untilCollected } from "../../survivors.ts";
 import { BUCKET, command, KIB, put, ShardHarness, START_MS } from "../shard-harness.ts";
 
 function call(args: readonly string[], modifiers = MODIFIER_BULK) {
@@ -141,5 +141,5 @@ test("closed keys keep neither their commands nor their shard", async () => {
     store.findKey(BUCKET, Buffer.from("c"));
     return [...used, store.valueBytes.buffer];
   };
-  expect(await survivorsOf(use)).toBe(0);
+  await untilCollected(use);
 });
