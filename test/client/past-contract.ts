@@ -27,6 +27,17 @@ export function snapshots(newBucket: NewBucket, db: () => Database): void {
     expect(await failureOf(closed.bucket(one).get("k10"))).toBeInstanceOf(HistoryGoneError);
     await snapshot.close();
   });
+
+  test("a call in a snapshot reads its moment, and cannot write", async () => {
+    const live = db().bucket(await newBucket());
+    await live.call("rpush", "list", ["a"]);
+    await using snapshot = await db().snapshot();
+    await live.call("rpush", "list", ["b"]);
+    const then = snapshot.bucket(live.name);
+    expect(await then.call("llen", "list")).toBe(1n);
+    await expect(then.call("lpop", "list")).rejects.toThrow("at a moment");
+    expect(await live.call("llen", "list")).toBe(2n);
+  });
 }
 
 export function histories(newBucket: NewBucket, db: () => Database): void {

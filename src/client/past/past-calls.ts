@@ -35,10 +35,11 @@ export class PastCalls extends KeyCalls {
   }
 
   /** Only the node knows whether a `call` writes, and it refuses one that does. */
-  override write<Type extends OperationReply["type"]>(
+  override transmit<Type extends OperationReply["type"]>(
     operation: KeyOperation,
+    _tellsVersion: boolean,
     options: CallOptions,
-    ...types: readonly Type[]
+    types: readonly Type[],
   ): Promise<ReplyOf<Type>> {
     return this.read(operation, options, ...types);
   }
