@@ -1,6 +1,7 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { ConnectionShare } from "../../../src/server/port/connection-share.ts";
 import { type Tenant, TurnShares, type TurnTaker } from "../../../src/server/port/turn-shares.ts";
+import { WorkTimer } from "../../../src/server/port/work-timer.ts";
 import { BinaryClient, operation, requestFrame } from "../binary/binary-client.ts";
 import { fakeAccess } from "../fake-access.ts";
 import { command, exchange, RawClient, startPort } from "../started-port.ts";
@@ -103,6 +104,8 @@ test("LCS come one at a time, and not more of them in a turn than leave room for
 });
 
 test("between replies that are much work to make others have their turn, also those of the same bucket", async () => {
+  // A fixed duration makes the number of replies in a turn independent of the machine's speed.
+  using _ = spyOn(WorkTimer.prototype, "workedMs").mockReturnValue(2);
   const server = startPort();
   const noisy = await RawClient.open(server.port);
   const quiet = await RawClient.open(server.port);
