@@ -9184,7 +9184,7 @@ var init_past_calls = __esm(() => {
         throw errorFrom(reply);
       return expected(reply, types);
     }
-    write(operation, options, ...types) {
+    transmit(operation, _tellsVersion, options, types) {
       return this.read(operation, options, ...types);
     }
     async batch(operations, _isAtomic, options) {
