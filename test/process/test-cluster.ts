@@ -2,7 +2,7 @@
  * Real nodes in real processes, for tests: started from the checkout on free ports over a temporary directory, killed
  * and restarted by their own handle, and gone when the test is.
  */
-import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RespClient } from "../../src/cli/resp/resp-client.ts";
@@ -41,11 +41,6 @@ interface StatusDocument {
     readonly voters: readonly string[];
     readonly learners: readonly string[];
   }[];
-}
-
-interface RunningProcess {
-  readonly child: ReturnType<typeof spawn>;
-  readonly errors: Promise<string>;
 }
 
 export interface ClusterShape {
@@ -105,7 +100,7 @@ export class TestCluster {
   readonly #peerPorts: readonly number[];
   readonly #links: PeerLinks | null;
   readonly #shape: ClusterShape;
-  readonly #processes = new Map<number, RunningProcess>();
+  readonly #processes = new Map<number, ReturnType<typeof spawn>>();
   /** The builds of nodes that were given another one. */
   readonly #programs = new Map<number, string>();
 
@@ -160,8 +155,7 @@ export class TestCluster {
 
   /** Starts one node on what its directory holds. */
   async restart(node: number): Promise<void> {
-    const child = this.#spawn(node, []);
-    const errors = new Response(child.stderr).text();
+    const { child, errors } = this.#spawn(node, []);
     this.#processes.set(node, { child, errors });
     void Promise.all([child.exited, errors]).then(([code, text]) => {
       this.#shape.onEnded?.(node, { code, errors: text, wasAsked: this.#processes.get(node)?.child !== child });
@@ -180,10 +174,9 @@ export class TestCluster {
 
   /** Starts a node that is expected not to serve, with flags that override its own, and waits for its end. */
   async startInVain(node: number, flags: readonly string[] = []): Promise<Ended> {
-    const child = this.#spawn(node, flags);
+    const { child, errors } = this.#spawn(node, flags);
     const tooLong = setTimeout(() => child.kill("SIGKILL"), READY_MS_MAX);
     const output = new Response(child.stdout).text();
-    const errors = new Response(child.stderr).text();
     const code = await child.exited;
     clearTimeout(tooLong);
     return { code, output: await output, errors: await errors };
@@ -355,9 +348,19 @@ export class TestCluster {
   }
 }
 
+/**
+ * Standard error goes to a file. While `expect(…).rejects` waits, Bun can lose the event of a pipe, and then never
+ * reports the end of that pipe.
+ */
 function spawn(command: string[], clockFile: string, variables = {}) {
   const env = { ...variables, ...process.env, [CLOCK_VARIABLE]: clockFile };
-  return Bun.spawn(command, { stdin: "ignore", stdout: "pipe", stderr: "pipe", env });
+  const path = join(tmpdir(), `edb-errors-${crypto.randomUUID()}`);
+  const [writing, reading] = [openSync(path, "wx"), openSync(path, "r")];
+  rmSync(path);
+  const child = Bun.spawn(command, { stdin: "ignore", stdout: "pipe", stderr: writing, env });
+  closeSync(writing);
+  const errors = child.exited.then(() => readFileSync(reading, "utf8")).finally(() => closeSync(reading));
+  return { child, errors };
 }
 
 async function firstLine(stream: ReadableStream<Uint8Array>, msMax: number): Promise<string> {
