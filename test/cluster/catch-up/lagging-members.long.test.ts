@@ -3,6 +3,8 @@ import { expect, test } from "bun:test";
 import { KIB, LaggingCluster, returning } from "./lagging-cluster.ts";
 
 const SEGMENT_BYTES = 128 * KIB;
+const PIECE_BYTES = 128 * KIB;
+const ELECTION_MS = 600;
 
 test("a member that advances is shown with its progress, until it has caught up", () => {
   const cluster = returning();
@@ -23,6 +25,20 @@ test("a member that advances is shown with its progress, until it has caught up"
   expect([cluster.fetchCount, cluster.lags]).toEqual([1, [undefined, undefined]]);
   // A piece takes much longer than the member waits before it asks again.
   expect(cluster.sentBytes).toBeLessThan(2 * cluster.writtenBytes);
+});
+
+test.each([0.5, 1, 4])("the leader stays and sends one snapshot if a piece takes %d election timeouts", (share) => {
+  const cluster = new LaggingCluster({ sizeFactor: 8, logRetainBytes: 0, electionMs: ELECTION_MS });
+  const { first, late, wire } = cluster;
+  const { terms } = cluster;
+  late.kill();
+  cluster.write(64, 32 * KIB, 5);
+  cluster.settle(2_000);
+  wire.narrow(first.name, late.name, PIECE_BYTES / (share * ELECTION_MS));
+  cluster.start(late.name);
+  cluster.write(50, 2 * KIB, 10);
+  cluster.until(() => cluster.lagEntries === 0, 120_000);
+  expect([cluster.terms, cluster.fetchCount, cluster.errors]).toEqual([terms, 1, []]);
 });
 
 test("the log is not kept for a member whose link is too narrow for the writes", () => {
