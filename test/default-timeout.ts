@@ -4,9 +4,14 @@
  */
 import { setDefaultTimeout } from "bun:test";
 
+const TIMEOUT_MS = 180_000;
+
+/** A `bun test` that a test starts in another project does not load this file, so it needs this option. */
+export const TIMEOUT_OPTION = `--timeout=${TIMEOUT_MS}`;
+
 Bun.plugin({
   name: "default timeout",
   setup(build) {
-    build.onResolve({ filter: /\.test\.ts$/ }, () => void setDefaultTimeout(180_000));
+    build.onResolve({ filter: /\.test\.ts$/ }, () => void setDefaultTimeout(TIMEOUT_MS));
   },
 });

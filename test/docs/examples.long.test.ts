@@ -8,6 +8,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { authorityFile, certificateFlags } from "../../src/cli/security/certs.ts";
+import { TIMEOUT_OPTION } from "../default-timeout.ts";
 import { TestCluster, TWELVE_CORES } from "../process/test-cluster.ts";
 import { PROGRAM } from "../program.ts";
 
@@ -120,7 +121,8 @@ for (const document of DOCUMENTS) {
       const file = join(directory, `${basename(document)}-${i + 1}.ts`);
       writeFileSync(file, code);
       if (code.includes('"bun:test"')) {
-        expect((await run([process.execPath, "test", file], server.targets)).errors).toContain(" 1 pass");
+        const { errors } = await run([process.execPath, "test", TIMEOUT_OPTION, file], server.targets);
+        expect(errors).toContain(" 1 pass");
         return;
       }
       const { targets } = code.includes("certs/") ? await secureServer() : server;

@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freeBasePort } from "../cli/cluster/followed-cluster.ts";
+import { TIMEOUT_OPTION } from "../default-timeout.ts";
 import { removeProjects, run, succeed, temporaryProject } from "../package/installed-project.ts";
 import { TestCluster, TWELVE_CORES } from "../process/test-cluster.ts";
 import { until } from "../until.ts";
@@ -83,7 +84,7 @@ test("the code in the guide is that of the example", () => {
 });
 
 test("the example passes its own tests", () => {
-  const { code, errors } = run([process.execPath, "test", "--timeout=120000"], newProject());
+  const { code, errors } = run([process.execPath, "test", TIMEOUT_OPTION], newProject());
   expect({ code, errors }).toEqual({ code: 0, errors: expect.stringMatching(/[1-9] pass\n 0 fail/) });
 });
 

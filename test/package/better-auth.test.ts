@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { follow } from "../cli/cluster/followed-cluster.ts";
+import { TIMEOUT_OPTION } from "../default-timeout.ts";
 import { blocksIn } from "../docs/pages.ts";
 import { TestCluster } from "../process/test-cluster.ts";
 import {
@@ -74,7 +75,7 @@ test("a sign-in reads as few rows with 50,000 users as with 1,000", () => {
 });
 
 test("deleting a row follows the references to it", () => {
-  const { code, errors } = run([BUN, "test", "./references.suite.ts"], folder, ENVIRONMENT);
+  const { code, errors } = run([BUN, "test", TIMEOUT_OPTION, "./references.suite.ts"], folder, ENVIRONMENT);
   expect({ code, errors }).toMatchObject({ code: 0, errors: expect.not.stringContaining("EnvelopeDB") });
 });
 
