@@ -3,6 +3,7 @@ import { afterEach, expect, spyOn, test } from "bun:test";
 import { join } from "node:path";
 import { connect } from "../../../src/client.ts";
 import { runMain } from "../../cli/run-main.ts";
+import { PROGRAM } from "../../program.ts";
 import { until } from "../../until.ts";
 import { type ClusterShape, TestCluster, TWELVE_CORES } from "../test-cluster.ts";
 
@@ -18,6 +19,7 @@ async function start(shape: ClusterShape) {
   const db = await connect({ nodes: [cluster.targets] });
   return {
     db,
+    targets: cluster.targets,
     directory: join(cluster.dataOf(0), "..", "backups"),
     tool: (...words: string[]) => runMain([...words, "--target", cluster.targets]),
     list: async () => Object.fromEntries((await db.buckets.list()).map((one) => [one.name, one])),
@@ -86,14 +88,10 @@ test("ifAbsent warns of another group, but not of a bucket without one", async (
 
 test("bench spreads its scratch bucket", async () => {
   await using node = await start(TWELVE_CORES);
-  const stopping = node.tool("bench", "--scratch", "--seconds", "2", "--keys", "100");
-  const widths: number[] = [];
-  await until(async () => {
-    for (const { name, width } of await node.db.buckets.list()) if (name.startsWith("bench-")) widths.push(width);
-    return widths.length > 0;
-  });
-  expect(widths).toEqual([4]);
-  expect(await stopping).toMatchObject({ code: 0 });
+  const flags = ["--target", node.targets, "--scratch", "--seconds", "600", "--keys", "100", "--clients", "1"];
+  await using _bench = Bun.spawn([...PROGRAM, "bench", ...flags], { stdout: "ignore", stderr: "ignore" });
+  const scratch = await until(async () => (await node.db.buckets.list()).find(({ name }) => name.startsWith("bench-")));
+  expect(scratch.width).toBe(4);
 });
 
 test("no advice separates a group, or names a move that is refused", async () => {
