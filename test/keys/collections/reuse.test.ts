@@ -1,6 +1,7 @@
 /** The objects and buffers that commands on collections share: each knows its lifetime, and keeps nothing after it. */
 import { jscDescribe } from "bun:jsc";
 import { expect, spyOn, test } from "bun:test";
+import quick from "../../../bunfig.toml";
 import { AssertionError } from "../../../src/core/assert.ts";
 import { scratchBytes, withScratch } from "../../../src/core/bytes/slab-bytes.ts";
 import { Collection } from "../../../src/keys/collections/collection.ts";
@@ -11,6 +12,7 @@ import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { EntryCursor, encodeEntry, encodePage } from "../../../src/record/collections/page-format.ts";
 import { itemsOf, replyBytes } from "../../../src/record/collections/reply-format.ts";
 import { VersionKind } from "../../../src/record/version.ts";
+import "../../overwrite-reused.ts";
 import { untilCollected } from "../../survivors.ts";
 import { newStore, ROWS, times } from "./memory-store.ts";
 import { COLLIDING } from "./varied-commands.ts";
@@ -37,6 +39,7 @@ function readLent(store, args: string[], lend = (bytes: Uint8Array) => bytes) {
 }
 
 test("the quick tests overwrite scratch memory after its use", () => {
+  expect(quick.test.preload).toContain("./test/overwrite-reused.ts");
   expect(withScratch((count) => scratchBytes(count).fill(1), 8)).not.toContain(1);
 });
 
