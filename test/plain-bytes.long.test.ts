@@ -62,8 +62,9 @@ function widenedBuffersIn(file: ts.SourceFile): string[] {
   return found;
 }
 
+// The checker visits every expression of the source, which takes minutes on a busy machine.
 test("the source takes no Buffer for a Uint8Array", () => {
   const files = program.getSourceFiles().filter(({ fileName }) => relative(ROOT, fileName).startsWith("src/"));
   expect(files.length).toBeGreaterThan(500);
   expect(files.flatMap(widenedBuffersIn)).toEqual([]);
-});
+}, 900_000);

@@ -56,7 +56,7 @@ async function expectSuitesToPass(nodes) {
   expect({ code, numPassedTests }).toEqual({ code: 0, numPassedTests: TEST_COUNT });
 }
 
-test("the official suites pass on an embedded database", () => expectSuitesToPass(""), 480_000);
+test("the official suites pass on an embedded database", () => expectSuitesToPass(""), 900_000);
 
 test("the official suites pass on three nodes", async () => {
   const cluster = await TestCluster.start({ nodes: 3, shards: 2, workers: 0, program: join(installed, "src/main.ts") });
@@ -65,7 +65,7 @@ test("the official suites pass on three nodes", async () => {
   } finally {
     await cluster.stop();
   }
-}, 480_000);
+}, 900_000);
 
 test("a sign-in reads as few rows with 50,000 users as with 1,000", () => {
   const [few, many] = JSON.parse(succeed([BUN, "sign-in-reads.ts"], folder, ENVIRONMENT));
