@@ -88,6 +88,7 @@ test("ifAbsent warns of another group, but not of a bucket without one", async (
 
 test("bench spreads its scratch bucket", async () => {
   await using node = await start(TWELVE_CORES);
+  expect(await node.tool("bench", "--scratch", "--ops", "200", "--keys", "100")).toMatchObject({ code: 0 });
   const flags = ["--target", node.targets, "--scratch", "--seconds", "600", "--keys", "100", "--clients", "1"];
   await using _bench = Bun.spawn([...PROGRAM, "bench", ...flags], { stdout: "ignore", stderr: "ignore" });
   const scratch = await until(async () => (await node.db.buckets.list()).find(({ name }) => name.startsWith("bench-")));
