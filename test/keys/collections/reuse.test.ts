@@ -13,6 +13,7 @@ import { EntryCursor, encodeEntry, encodePage } from "../../../src/record/collec
 import { itemsOf, replyBytes } from "../../../src/record/collections/reply-format.ts";
 import { VersionKind } from "../../../src/record/version.ts";
 import "../../overwrite-reused.ts";
+import { longTest } from "../../scale.ts";
 import { untilCollected } from "../../survivors.ts";
 import { newStore, ROWS, times } from "./memory-store.ts";
 import { COLLIDING } from "./varied-commands.ts";
@@ -67,7 +68,7 @@ test("a keyspace or collection that is kept beyond its command cannot be used", 
   expect(() => new Collection().close()).toThrow(AssertionError);
 });
 
-test("the thread's objects keep neither the database nor its heads and pages", async () => {
+longTest("the thread's objects keep neither the database nor its heads and pages", async () => {
   const use = (last: (store) => unknown) => () => {
     const store = filled();
     last(store);
