@@ -4,6 +4,7 @@ import { caught, EnvelopeError } from "../../core/errors.ts";
 import { type Entry, entryBytes } from "../../record/collections/page-format.ts";
 import { OK_REPLY, type Reply } from "../../record/collections/reply-format.ts";
 import { decodeFields, idInKey } from "../../record/collections/stream-format.ts";
+import { Rule } from "../../record/command-format.ts";
 import type { StreamPart } from "../../record/rdb/stream-value-format.ts";
 import {
   encodePayload,
@@ -28,7 +29,7 @@ import { pairsIn } from "../../core/pairs.ts";
 
 const PART_BYTES = 64 * 1024;
 const FREQUENCY_MAX = 255;
-/** Older replicas refuse such a payload with this text, and all replicas must have the same result. */
+/** The result of such a payload without `Rule.fieldExpiry`. */
 const EXPIRING_FIELDS = refusal("fields of this hash have an expiry, which only keys can have here");
 
 // biome-ignore format: a table
@@ -81,7 +82,7 @@ function restore(keys: Keyspace, args: Args): Reply {
   if (!options.has("append")) keys.remove(key);
   try {
     const parts = readPayload(payload, keys.valueBytesMax, PART_BYTES);
-    if (keys.allowsBulk && keys.kindOf(key) === null) build(keys, key, parts);
+    if (keys.follows(Rule.bulk) && keys.kindOf(key) === null) build(keys, key, parts);
     else for (const part of parts) add(keys, key, part);
     if (keys.kindOf(key) === null) throw refusal("Bad data format: the value has no members");
   } catch (cause) {
@@ -164,7 +165,7 @@ function build(keys: Keyspace, key: string, parts: Iterable<RdbPart>): void {
 /** The fields of a part with their expiries; nothing if none of them expires. */
 function expiriesIn(keys: Keyspace, part: RdbPart): (readonly [field: string, ms: number])[] {
   if (!hasExpiringFields(part)) return [];
-  if (!keys.allowsFieldExpiry) throw EXPIRING_FIELDS;
+  if (!keys.follows(Rule.fieldExpiry)) throw EXPIRING_FIELDS;
   return part.expiries.map((ms, i) => {
     if (!(ms >= 0)) throw refusal("Bad data format: the expiry of a field is no time");
     return [part.words[2 * i]!, Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER)];

@@ -4,6 +4,7 @@
  * Any thread.
  */
 import type { Reply } from "../../record/collections/reply-format.ts";
+import { Rule } from "../../record/command-format.ts";
 import { VersionKind } from "../../record/version.ts";
 import { cString, integerOf, SYNTAX, wordAt } from "./arguments.ts";
 import { orderedEntries } from "./build-tree.ts";
@@ -163,7 +164,7 @@ export function sortReply(
   if (storeAt === 0) return values;
   keys.willWrite(values.reduce((sum, value) => sum + (value?.length ?? 0), 0));
   const list = keys.replace(args[storeAt]!, VersionKind.list).first;
-  if (keys.allowsBulk)
+  if (keys.follows(Rule.bulk))
     list.replaceAll(
       orderedEntries(
         list.order,

@@ -17,7 +17,7 @@ import type { KeyVersion, KeyVersions } from "../../keys/collections/versions.ts
 import { Refusal } from "../../keys/key-context.ts";
 import { idOf } from "../../record/collections/head-format.ts";
 import { pageKey } from "../../record/collections/page-format.ts";
-import { rangeOf } from "../../record/command-format.ts";
+import { ALL_RULES, rangeOf } from "../../record/command-format.ts";
 import { errorResult } from "../../record/result.ts";
 import { type CollectionKind, type FoundVersion, isCollection, VersionKind } from "../../record/version.ts";
 import type { VersionStore } from "../store/version-store.ts";
@@ -105,10 +105,7 @@ function callsByMember(call: Call): readonly Call[] {
 class Rehearsal implements KeyVersions {
   readonly clockMs: number;
   readonly valueBytesMax = REHEARSED_BYTES_MAX;
-  readonly allowsBulk = true;
-  readonly allowsFieldExpiry = true;
-  readonly allowsStreamCounts = true;
-  readonly allowsBoundedLag = true;
+  readonly rules = ALL_RULES;
   readonly #store: VersionStore;
   readonly #bucket: number;
   readonly #name: string;

@@ -11,7 +11,7 @@ import { type KeyVersion, type KeyVersions, storedCollection } from "../../keys/
 import { Refusal, TOO_LARGE } from "../../keys/key-context.ts";
 import { collectionBytes } from "../../record/collections/head-format.ts";
 import { isSeenPage, PAGE_KEY_BYTES, pageKey } from "../../record/collections/page-format.ts";
-import { rangeOf } from "../../record/command-format.ts";
+import { ALL_RULES, rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import { isCollection } from "../../record/version.ts";
 import { storedPage } from "../collection-versions.ts";
@@ -46,10 +46,7 @@ export function readPages(store: VersionStore, read: PagesRead, clockMs: number,
   const versions: KeyVersions = {
     clockMs,
     valueBytesMax,
-    allowsBulk: true,
-    allowsFieldExpiry: true,
-    allowsStreamCounts: true,
-    allowsBoundedLag: true,
+    rules: ALL_RULES,
     // A STORE command has read its sources when its target needs an id, and building that would be wasted.
     nextSeed: () => (callKeys(rangeOf(read.call)).length > 1 ? abandon() : [0, 0, 0]),
     versionOf: (key) => (key === name ? version : null),

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
 import { decodeHead } from "../../../src/record/collections/head-format.ts";
+import { ALL_RULES, Rule } from "../../../src/record/command-format.ts";
 import { largeWrite, MEMBER_COUNT, memberOf } from "./large-commands.ts";
 import { newStore, times } from "./memory-store.ts";
 import { SCALE } from "../../scale.ts";
@@ -11,9 +12,10 @@ const SEED = 46;
 const TRIM_BYTES_MAX = 128 * 1024;
 
 function runWithLimit(store, line: string) {
-  store.valueBytesMax = store.allowsBulk && /^(zremrange|zpop|zincrby|zrem )/.test(line) ? TRIM_BYTES_MAX : 2 ** 22;
+  store.valueBytesMax =
+    store.rules === ALL_RULES && /^(zremrange|zpop|zincrby|zrem )/.test(line) ? TRIM_BYTES_MAX : 2 ** 22;
   // With the usual limit, every ZADD would build the set anew.
-  if (store.allowsBulk && line.startsWith("zadd z "))
+  if (store.rules === ALL_RULES && line.startsWith("zadd z "))
     store.valueBytesMax = line.length < 500 ? TRIM_BYTES_MAX : 2 ** 19;
   const reply = store.run(line);
   store.valueBytesMax = 2 ** 22;
@@ -55,7 +57,7 @@ function everything(store) {
 test(`random large commands give the same replies in bulk, seed ${SEED}`, () => {
   const random = new Random(SEED);
   const bulk = newStore();
-  const plain = newStore({ allowsBulk: false });
+  const plain = newStore({ rules: ALL_RULES & ~Rule.bulk });
   let staleChecks = 0;
   for (let i = 1; i <= (SCALE === "full" ? 1000 : 400); i++) {
     const line = largeWrite(random);
@@ -79,9 +81,9 @@ test(`random large commands give the same replies in bulk, seed ${SEED}`, () => 
 
 // Replicas of different builds must have equal pages. The first sum is also that of the builds without `bulkTrees`.
 test("large commands give the same pages as ever", () => {
-  const checksums = [false, true].map((allowsBulk) => {
+  const checksums = [ALL_RULES & ~Rule.bulk, ALL_RULES].map((rules) => {
     const random = new Random(SEED);
-    const store = newStore({ allowsBulk });
+    const store = newStore({ rules });
     let checksum = 0;
     for (let i = 1; i <= 600; i++) {
       runWithLimit(store, largeWrite(random));

@@ -4,6 +4,7 @@ import { allocatedBytes } from "../../../src/core/bytes/allocation.ts";
 import { Random } from "../../../src/core/random.ts";
 import { ascendingOrder } from "../../../src/keys/collections/ascending-order.ts";
 import { decodeHead } from "../../../src/record/collections/head-format.ts";
+import { ALL_RULES, Rule } from "../../../src/record/command-format.ts";
 import { longTest } from "../../scale.ts";
 import { newStore, times } from "./memory-store.ts";
 
@@ -21,11 +22,11 @@ function filled(count: number, terms = {}) {
 }
 
 test("a long range is removed within a limit that deleting its members exceeds", () => {
-  const store = filled(3000, { allowsBulk: false });
+  const store = filled(3000, { rules: ALL_RULES & ~Rule.bulk });
   expect(store.run("zremrangebyscore z 1000 1999")).toMatch(
     /writes more than valueBytesMax: add or remove .* in parts/,
   );
-  store.allowsBulk = true;
+  store.rules = ALL_RULES;
   expect(store.run("zremrangebyscore z 1000 1999")).toBe(1000);
   expect([store.run("zcard z"), store.heads.get("z").head[0]]).toEqual([2000, 2]);
   expect(staleCount(store)).toBeGreaterThan(500);

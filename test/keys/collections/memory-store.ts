@@ -2,6 +2,7 @@
 import { COLLECTION_COMMANDS, nameOf, runCall } from "../../../src/keys/collections/commands.ts";
 import { EntryList } from "../../../src/record/collections/entry-list.ts";
 import { formed } from "../../../src/record/collections/reply-format.ts";
+import { ALL_RULES } from "../../../src/record/command-format.ts";
 
 export const ROWS = new Map(COLLECTION_COMMANDS.map((row) => [nameOf(row), row]));
 
@@ -12,10 +13,7 @@ export function newStore(terms = {}) {
   const store = {
     clockMs: 1_000,
     valueBytesMax: 2 ** 22,
-    allowsBulk: true,
-    allowsFieldExpiry: true,
-    allowsStreamCounts: true,
-    allowsBoundedLag: true,
+    rules: ALL_RULES,
     ...terms,
     heads,
     pages,

@@ -7,7 +7,7 @@ import { COLLECTION_ROWS } from "../../../src/keys/collections/commands.ts";
 import { logTypeOf } from "../../../src/keys/collections/writes.ts";
 import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { RESTORED_PART } from "../../../src/record/collections/restore-format.ts";
-import { CommandType, MODIFIER_BULK } from "../../../src/record/command-format.ts";
+import { CommandType, Rule } from "../../../src/record/command-format.ts";
 import { encodeTransaction } from "../../../src/record/transaction-format.ts";
 import { decoded, times } from "../../keys/collections/memory-store.ts";
 import { BUCKET, command, KIB, put, ShardHarness } from "../shard-harness.ts";
@@ -18,7 +18,7 @@ function encoded(line: string) {
   return { row, key: args[1], value: encodeArgs(row.number, args).slice() };
 }
 
-function call(line: string, modifiers = MODIFIER_BULK) {
+function call(line: string, modifiers = Rule.bulk) {
   const { row, key, value } = encoded(line);
   return command(logTypeOf(row, 1), key, { value, modifiers });
 }
@@ -34,7 +34,7 @@ function inTransaction(line: string) {
     expiryMs: 0,
   };
   const transaction = encodeTransaction({ conditions: [], operations: [operation] });
-  return command(CommandType.transaction, key, { value: transaction, modifiers: MODIFIER_BULK });
+  return command(CommandType.transaction, key, { value: transaction, modifiers: Rule.bulk });
 }
 
 function read(harness: ShardHarness, line: string) {
@@ -59,9 +59,7 @@ test("the log decides whether a range is cut, and whether a head with stale entr
     metadataOnly: false,
   });
   const value = encodeWhole(RESTORED_PART, { part: "head", kind, expiryMs: 0, head });
-  const restores = [0, MODIFIER_BULK].map((modifiers) =>
-    command(CommandType.restoreCollection, "z", { value, modifiers }),
-  );
+  const restores = [0, Rule.bulk].map((modifiers) => command(CommandType.restoreCollection, "z", { value, modifiers }));
   expect(harness.run(...restores).map(({ kind }) => kind)).toEqual(["error", "ok"]);
 });
 

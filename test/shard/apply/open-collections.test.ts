@@ -8,7 +8,7 @@ import { keyPositions } from "../../../src/keys/collections/command.ts";
 import { COLLECTION_ROWS, isWrite } from "../../../src/keys/collections/commands.ts";
 import { logTypeOf } from "../../../src/keys/collections/writes.ts";
 import { encodeArgs } from "../../../src/record/collections/call-format.ts";
-import { CommandType, MODIFIER_BULK } from "../../../src/record/command-format.ts";
+import { CommandType, Rule } from "../../../src/record/command-format.ts";
 import { Want } from "../../../src/record/notice-format.ts";
 import { KINDS, randomCommand } from "../../../src/sim/collections/random-commands.ts";
 import { longTest, SCALE } from "../../scale.ts";
@@ -16,7 +16,7 @@ import { newSeed } from "../../seed.ts";
 import { untilCollected } from "../../survivors.ts";
 import { BUCKET, command, KIB, put, ShardHarness, START_MS } from "../shard-harness.ts";
 
-function call(args: readonly string[], modifiers = MODIFIER_BULK) {
+function call(args: readonly string[], modifiers = Rule.bulk) {
   const row = COLLECTION_ROWS.get(args[0]);
   if (row === undefined || !isWrite(row) || keyPositions(row, args).length !== 1) return null;
   const value = encodeArgs(row.number, args).slice();
@@ -65,7 +65,7 @@ function randomEntry(random: Random, padding: string, tick: () => number) {
     const words = random.chance(0.04) ? random.pick(UNUSUAL)(key).split(" ") : randomCommand(kind, dice);
     const padded = words.map((word) => word.replaceAll("~", padding));
     if (random.chance(0.004)) commands.push(command(CommandType.expire, key, { expiryMs: START_MS + 2 * tick() }));
-    else commands.push(random.chance(0.02) ? put("plain", "value") : call(padded, random.pick([0, MODIFIER_BULK])));
+    else commands.push(random.chance(0.02) ? put("plain", "value") : call(padded, random.pick([0, Rule.bulk])));
   }
   return commands.filter((one) => one !== null);
 }

@@ -9,6 +9,7 @@ import {
   streamId,
   U64_MAX,
 } from "../../../record/collections/stream-format.ts";
+import { Rule } from "../../../record/command-format.ts";
 import { integerOf, SYNTAX, wordAt, wrongArity } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "../command.ts";
 import type { Keyspace } from "../keyspace.ts";
@@ -108,10 +109,9 @@ function trim(keys: Keyspace, key: string, stream: Stream | null, options: AddOp
   let count = typeof threshold === "number" ? stream.length - threshold : stream.entries.rankOf(threshold);
   if (isApproximate) {
     if (limit !== 0) count = Math.min(count, limit ?? TRIMMED_ENTRIES_DEFAULT);
-    // Whole nodes would let a short stream grow to several times its length, so it is trimmed exactly. This rule
-    // shares the feature of expiring fields, because older replicas and older log entries remove only whole nodes.
+    // Whole nodes would let a short stream grow to several times its length, so it is trimmed exactly.
     const isShort = typeof threshold === "number" && threshold > 0 && threshold < NODE_ENTRIES;
-    if (!(isShort && limit === null && keys.allowsFieldExpiry)) count = stream.wholeNodesIn(count);
+    if (!(isShort && limit === null && keys.follows(Rule.fieldExpiry))) count = stream.wholeNodesIn(count);
   }
   if (count <= 0) return 0;
   stream.removeFirst(count);
@@ -184,7 +184,7 @@ function setId(keys: Keyspace, args: Args): Reply {
   }
   const stream = findStream(keys, args[1]!);
   if (stream === null) throw refusal("no such key", "NO_KEY");
-  if (keys.allowsStreamCounts && lastId < stream.meta.deletedIdMax)
+  if (keys.follows(Rule.streamCounts) && lastId < stream.meta.deletedIdMax)
     throw refusal("The ID specified in XSETID is smaller than current max_deleted_entry_id");
   if (stream.countUpTo(lastId) < stream.length)
     throw refusal("The ID specified in XSETID is smaller than the target stream top item");

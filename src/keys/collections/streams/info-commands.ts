@@ -1,6 +1,7 @@
 /** XINFO: the state of a stream, its groups and their consumers. */
 import { formed, type Reply } from "../../../record/collections/reply-format.ts";
 import { idText, NEVER_ACTIVE, UNKNOWN_READ } from "../../../record/collections/stream-format.ts";
+import { Rule } from "../../../record/command-format.ts";
 import { integerOf, wordAt } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "../command.ts";
 import type { Keyspace } from "../keyspace.ts";
@@ -34,7 +35,7 @@ function progressOf(keys: Keyspace, stream: Stream, { position }: ConsumerGroup)
   return {
     "last-delivered-id": idText(position.lastId),
     "entries-read": position.entriesRead === UNKNOWN_READ ? null : position.entriesRead,
-    lag: keys.allowsBoundedLag ? stream.lagOf(position) : stream.countedLagOf(position),
+    lag: keys.follows(Rule.boundedLag) ? stream.lagOf(position) : stream.countedLagOf(position),
   };
 }
 
