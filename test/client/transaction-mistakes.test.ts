@@ -1,7 +1,8 @@
-/** A forgotten `await` and a write through `db` in a transaction's function are loud, and correct programs are spared. */
+/** A forgotten `await` and a call through `db` in a transaction's function are loud, and correct programs are spared. */
 import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import { connect } from "../../src/client.ts";
 import { READING_COMMANDS } from "../../src/client/reading-commands.ts";
+import { Sessions } from "../../src/client/transport/sessions.ts";
 import { isReadRow, NAMED_ROWS } from "../../src/keys/command-table.ts";
 import { COLLECTION_CALLS } from "../../src/server/binary/collection-calls.ts";
 import { serve } from "../cli/import/served-database.ts";
@@ -19,6 +20,7 @@ const outcomeOf = (call: Promise<unknown>) =>
     ({ code, message }) => `${code} ${message}`,
   );
 const NAMES_AWAIT = /^INVALID_ARGUMENT .*await/;
+const NAMES_OUTSIDE = /^INVALID_ARGUMENT .*tx\.outside/;
 const nextTurn = () => new Promise(setImmediate);
 const SLOW_SCHEMA = {
   "~standard": { version: 1, vendor: "test", validate: (value) => nextTurn().then(() => ({ value })) },
@@ -61,6 +63,24 @@ test("transactions load in a runtime without the global `process`", async () => 
   const source = `await import(${path}); delete globalThis.process; await import(${path} + "?again")`;
   const child = Bun.spawn([process.execPath, "--eval", source], { stderr: "pipe" });
   expect([await child.stderr.text(), await child.exited]).toEqual(["", 0]);
+});
+
+test("a write that comes while the commit waits for its session prevents the commit", async () => {
+  await client.buckets.create("waiting");
+  const { acquire } = Sessions.prototype;
+  let bucket;
+  using _ = spyOn(Sessions.prototype, "acquire").mockImplementation(async function (deadline) {
+    await outcomeOf(bucket.put("credit", 1));
+    return acquire.call(this, deadline);
+  });
+  const ended = client.transaction(async (tx) => {
+    bucket = tx.bucket("waiting");
+    await bucket.put("debit", 1);
+  });
+  expect([await outcomeOf(ended), await client.bucket("waiting").count()]).toEqual([
+    expect.stringMatching(NAMES_AWAIT),
+    0,
+  ]);
 });
 
 describe.each([
@@ -119,6 +139,24 @@ describe.each([
         });
         expect([await outcomeOf(ended), await keysOf(plain)]).toEqual([expect.stringMatching(NAMES_AWAIT), ["old"]]);
       }
+    });
+
+    test("is no failure of a schema that the function has caught, even if a second one follows", async () => {
+      const plain = await newBucket();
+      const returned = Promise.withResolvers<void>();
+      const validate = (isSlow) =>
+        Promise.resolve(isSlow && returned.promise).then(() => ({ issues: [{ message: "no" }] }));
+      const outcome = await db.transaction(async (tx) => {
+        const bucket = tx.bucket(plain.name, { schema: { "~standard": { version: 1, vendor: "test", validate } } });
+        await tx.bucket(plain).put("tried", 1);
+        try {
+          await Promise.all([bucket.put("a", false), bucket.put("b", true)]);
+        } catch {
+          setImmediate(returned.resolve);
+          return "refused";
+        }
+      });
+      expect([outcome, await keysOf(plain)]).toEqual(["refused", ["old", "tried"]]);
     });
 
     test("loses to an error that the function throws", async () => {
@@ -182,69 +220,162 @@ describe.each([
     });
   });
 
-  describe("a write through db in the function", () => {
-    const spyOnWarnings = () => spyOn(process, "emitWarning").mockImplementation(() => undefined);
-    const OUTSIDE = {
-      ...Object.fromEntries(Object.entries(WRITES).filter(([name]) => !name.startsWith("a job"))),
-      "a batch": (bucket) => bucket.batch().put("a", 1).put("b", 1).commit(),
-      "a nested transaction": (bucket) => db.transaction((inner) => inner.bucket(bucket).put("a", 1)),
+  describe("a call through db in the function", () => {
+    const queueOf = ({ name }) => db.queue("mail", { bucket: `${name}-jobs` });
+    const OUTER_WRITES = {
+      ...WRITES,
+      "a batch": (bucket) => bucket.batch().put("a", 1).increment("b").commit(),
+      "an atomic batch": (bucket) => bucket.batch().put("a", 1).commit({ atomic: true }),
+      "a clear that finds nothing": (bucket) => bucket.clear({ prefix: "none" }),
+      "a pop that waits": (bucket) => bucket.asList("late").pop({ waitMs: 1 }),
+      migrate: (bucket) => bucket.migrate(() => 1),
+      "a migrate that finds nothing": (bucket) => bucket.migrate(() => 1, { prefix: "none" }),
+      "a schedule": (bucket) => queueOf(bucket).schedule("daily", 1, { everyMs: 86_400_000 }),
+      "the removal of a job": (bucket) => queueOf(bucket).remove("id"),
+      "the clearing of a queue": (bucket) => queueOf(bucket).clear(),
+      publish: () => db.publish("news", 1),
+      "a new bucket": ({ name }) => db.buckets.create(`${name}-new`),
+      "the emptying of a bucket": ({ name }) => db.buckets.empty(name),
+      "a new index": (bucket) => bucket.indexes.create("n", { fields: { n: "number" } }),
+      "a transaction": (bucket) => db.transaction((inner) => inner.bucket(bucket).put("a", 1)),
+    };
+    const READS = {
+      get: (bucket) => bucket.get("old"),
+      getVersioned: (bucket) => bucket.getVersioned("old"),
+      getMany: (bucket) => bucket.getMany(["old", "other"]),
+      has: (bucket) => bucket.has("old"),
+      scan: keysOf,
+      scanPage: (bucket) => bucket.scanPage(),
+      count: (bucket) => bucket.count(),
+      "buckets.count": ({ name }) => db.buckets.count(name),
+      find: (bucket) => bucket.find({ scan: true }),
+      "find().count()": (bucket) => bucket.find({ scan: true }).count(),
+      "a hash": (bucket) => bucket.asHash("hash").get("a"),
+      call: (bucket) => bucket.call("hget", "hash", ["a"]),
+      ...(db !== client && {
+        getSync: (bucket) => bucket.getSync("old"),
+        scanSync: (bucket) => [...bucket.scanSync()],
+      }),
     };
 
-    test.each(Object.entries(OUTSIDE))("warns once of %s in a bucket that tx has opened", async (_, write) => {
+    test.each(Object.entries(OUTER_WRITES))("is refused if it is %s, except in tx.outside", async (_, write) => {
       const plain = await newBucket();
-      using warn = spyOnWarnings();
-      await db.transaction(async (tx) => {
-        tx.bucket(plain);
-        await write(plain, db);
-        expect(warn).toHaveBeenCalledTimes(1);
-        await plain.put("again", 1);
-      });
-      expect(warn.mock.calls).toEqual([[expect.stringContaining(`"${plain.name}"`)]]);
-      expect(await plain.get("again")).toBe(1);
+      const outcome = await db.transaction(() => outcomeOf(write(plain, db)));
+      expect([outcome, await keysOf(plain), await plain.get("old")]).toEqual([
+        expect.stringMatching(NAMES_OUTSIDE),
+        ["old"],
+        { n: 1 },
+      ]);
+      await db.transaction((tx) => tx.outside(() => write(plain, db)));
     });
 
-    test("warns if tx opens the bucket afterwards, and of a job", async () => {
-      const plain = await newBucket();
-      const bucket = `${plain.name}-jobs`;
-      using warn = spyOnWarnings();
-      await db.transaction(async (tx) => {
-        await plain.put("a", 1);
-        tx.bucket(plain.name);
-        tx.queue("mail", { bucket });
-        await db.queue("mail", { bucket }).add(1);
-      });
-      expect(warn).toHaveBeenCalledTimes(2);
+    test.each(Object.entries(READS))("fails the transaction if %s reads a bucket that it writes", async (_, read) => {
+      const [plain, other] = [await newBucket(), await newBucket()];
+      const write = (tx) => tx.bucket(plain).put("a", 1);
+      const reading = () => read(plain);
+      const inOrder = (...steps) =>
+        db.transaction(async (tx) => {
+          for (const step of steps) await step(tx);
+        });
+      expect(await outcomeOf(inOrder(reading, write))).toMatch(NAMES_OUTSIDE);
+      expect(await outcomeOf(inOrder(write, reading))).toMatch(NAMES_OUTSIDE);
+      await inOrder(reading, (tx) => tx.bucket(plain).get("old"));
+      expect(await keysOf(plain)).toEqual(["old"]);
+      await inOrder(
+        () => read(other),
+        (tx) => tx.outside(reading),
+        write,
+      );
+      expect(await keysOf(plain)).toEqual(["a", "old"]);
     });
 
-    test("does not warn of another bucket, of reads, or of writes from outside the function", async () => {
-      const [plain, sequences] = [await newBucket(), await newBucket()];
-      using warn = spyOnWarnings();
+    test("may read the indexes of a bucket that it writes, and a snapshot of it", async () => {
+      const plain = await newBucket();
+      await using snapshot = await db.snapshot();
+      await db.transaction(async (tx) => {
+        await plain.indexes.list();
+        await tx.bucket(plain).put("copy", await snapshot.bucket(plain.name).get("old"));
+      });
+      expect(await plain.get("copy")).toEqual({ n: 1 });
+    });
+
+    test("stays after a rollback if it is in tx.outside, after which the guard goes on", async () => {
+      const plain = await newBucket();
+      const ended = db.transaction(async (tx) => {
+        await tx.bucket(plain).put("session", 1);
+        await Promise.all([tx.outside(() => plain.increment("failures")), tx.outside(nextTurn)]);
+        await plain.put("late", 1);
+      });
+      expect([await outcomeOf(ended), await keysOf(plain)]).toEqual([
+        expect.stringMatching(NAMES_OUTSIDE),
+        ["failures", "old"],
+      ]);
+    });
+
+    test("is refused in the callback of a call through tx", async () => {
+      const plain = await newBucket();
+      const schema = {
+        "~standard": { version: 1, vendor: "test", validate: (value) => plain.put("a", 1).then(() => ({ value })) },
+      };
+      const ended = db.transaction((tx) => tx.bucket(plain.name, { schema }).put("b", 1));
+      expect([await outcomeOf(ended), await keysOf(plain)]).toEqual([expect.stringMatching(NAMES_OUTSIDE), ["old"]]);
+    });
+
+    test("does not include other requests, or code that outlives the function", async () => {
+      const plain = await newBucket();
       const [begun, written] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
       let afterwards: Promise<unknown>;
       const ended = db.transaction(async (tx) => {
-        await tx.bucket(plain).put("order", await sequences.increment("orders"));
-        await Promise.all([plain.get("old"), plain.getMany(["old", "other"]), plain.asHash("hash").get("a")]);
-        await plain.call("hget", "hash", ["a"]);
-        await db.transaction((inner) => inner.bucket(plain).call("strlen", "old"));
+        await tx.bucket(plain).put("order", 1);
         afterwards = written.promise.then(() => ended).then(() => plain.put("later", 1));
         begun.resolve();
         await written.promise;
       });
       await begun.promise;
-      await Promise.all([plain.put("a", 1), plain.update("b", () => 1)]);
-      await db.transaction((tx) => tx.bucket(plain).put("c", 1));
+      await Promise.all([plain.put("a", 1), plain.get("old"), plain.update("b", () => plain.increment("c"))]);
+      await db.transaction((tx) => tx.bucket(plain).put("d", 1));
       written.resolve();
       await afterwards;
-      expect(warn.mock.calls).toEqual([]);
+      expect(await keysOf(plain)).toEqual(["a", "b", "c", "d", "later", "old", "order"]);
     });
 
-    test("does not warn of a pop from outside that a read of the function releases", async () => {
+    test("does not include a timer of an earlier attempt", async () => {
+      const plain = await newBucket();
+      const repeated = Promise.withResolvers<void>();
+      let timer: Promise<unknown>;
+      const attempt = await db.transaction(async (tx) => {
+        await tx.bucket(plain).get("old");
+        if (tx.attempt === 1) {
+          timer = repeated.promise.then(nextTurn).then(async () => plain.put("timer", await plain.count()));
+          await tx.outside(() => plain.put("old", 2));
+        } else {
+          repeated.resolve();
+          await timer;
+        }
+        await tx.bucket(plain).put("order", 1);
+        return tx.attempt;
+      });
+      expect([attempt, await keysOf(plain)]).toEqual([2, ["old", "order", "timer"]]);
+    });
+
+    test("does not include the jobs of a worker that the function has started", async () => {
+      const plain = await newBucket();
+      await queueOf(plain).add(1);
+      const handled = Promise.withResolvers<string>();
+      await using worker = await db.transaction(async (tx) => {
+        const worker = queueOf(plain).work(async () => handled.resolve(await outcomeOf(plain.put("job", 1))));
+        await handled.promise;
+        await tx.queue(queueOf(plain)).add(2, { delayMs: 60_000 });
+        return worker;
+      });
+      expect(await handled.promise).toBe("done");
+    });
+
+    test("does not include a pop from outside that a read of the function releases", async () => {
       const plain = await newBucket();
       await plain.asList("list").push(1);
-      using warn = spyOnWarnings();
       const [begun, held] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-      const ended = db.transaction(async (tx) => {
-        tx.bucket(plain);
+      const ended = db.transaction(async () => {
         begun.resolve();
         await held.promise;
         await plain.has("list", {});
@@ -252,12 +383,11 @@ describe.each([
       await begun.promise;
       const popped = plain.asList("list").pop();
       held.resolve();
-      expect([await popped, await ended, warn.mock.calls]).toEqual([1, undefined, []]);
+      expect([await popped, await ended]).toEqual([1, undefined]);
     });
 
-    test("does not warn in the transaction with which migrate rewrites a contended key", async () => {
+    test("does not include the callback of migrate, which rewrites a contended key in a transaction", async () => {
       const plain = await newBucket();
-      using warn = spyOnWarnings();
       let runCount = 0;
       await plain.migrate(
         async () => {
@@ -266,23 +396,7 @@ describe.each([
         },
         { prefix: "old" },
       );
-      expect([runCount, warn.mock.calls]).toEqual([6, []]);
-    });
-
-    test("makes the error say that only the writes of tx were undone", async () => {
-      const [plain, sequences] = [await newBucket(), await newBucket()];
-      const abortAfter = (write) => {
-        const stop = new AbortController();
-        const work = async (tx) => {
-          await tx.bucket(plain).put("a", await write());
-          stop.abort();
-        };
-        return outcomeOf(db.transaction(work, { signal: stop.signal }));
-      };
-      expect(await abortAfter(() => 1)).toEndWith("nothing was done");
-      const outcome = await abortAfter(() => sequences.increment("n"));
-      expect(outcome).toMatch(/^CANCELLED .*only the writes of tx were undone/);
-      expect(outcome).not.toContain("nothing was done");
+      expect([runCount, await plain.get("old")]).toEqual([6, { n: 2 }]);
     });
   });
 });
