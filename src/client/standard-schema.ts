@@ -3,12 +3,12 @@
  * valibot and arktype implement it. Types only.
  */
 
-export interface StandardSchema<T> {
+export interface StandardSchema<T, Input = unknown> {
   readonly "~standard": {
     readonly version: 1;
     readonly vendor: string;
     readonly validate: (value: unknown) => SchemaResult<T> | Promise<SchemaResult<T>>;
-    readonly types?: { readonly input: unknown; readonly output: T } | undefined;
+    readonly types?: { readonly input: Input; readonly output: T } | undefined;
   };
 }
 
