@@ -289,11 +289,13 @@ describe.each([
       expect(await keysOf(plain)).toEqual(["a", "old"]);
     });
 
-    test("may read the indexes of a bucket that it writes, and a snapshot of it", async () => {
+    test("may read the indexes and a snapshot of a bucket that it writes, and a queue", async () => {
       const plain = await newBucket();
       await using snapshot = await db.snapshot();
       await db.transaction(async (tx) => {
         await plain.indexes.list();
+        await tx.bucket(plain).call("strlen", "old");
+        await tx.queue(queueOf(plain)).add(await queueOf(plain).counts());
         await tx.bucket(plain).put("copy", await snapshot.bucket(plain.name).get("old"));
       });
       expect(await plain.get("copy")).toEqual({ n: 1 });

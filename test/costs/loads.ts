@@ -276,7 +276,7 @@ export const LOADS: Record<string, Load> = {
         const bucket = tx.bucket<number>(BUCKET);
         await bucket.put("tag", 2, { ifAbsent: true }).catch(({ code }) => expectEqual(code, "CONFLICT"));
         await bucket.get(key);
-        if (isSingledOut && tx.attempt === 1) await db.bucket(BUCKET).put(key, 0);
+        if (isSingledOut && tx.attempt === 1) await tx.outside(() => db.bucket(BUCKET).put(key, 0));
         await bucket.put(key, 1);
         return undefined;
       }),
@@ -315,7 +315,7 @@ export const LOADS: Record<string, Load> = {
   "sign-up with a guard key": checkedSignUp(async (tx, db, phone) => {
     const guards = tx.bucket<number>("guards");
     await guards.put(`${phone}`, ((await guards.get(`${phone}`)) ?? 0) + 1);
-    return db.bucket(BUCKET).find({ where: { phone } }).count();
+    return tx.outside(() => db.bucket(BUCKET).find({ where: { phone } }).count());
   }),
   "sign-up with a query": checkedSignUp((tx, _, phone) => tx.bucket(BUCKET).find({ where: { phone } }).count()),
   order: {

@@ -26,8 +26,8 @@ async function refuseOnce(db, query: object, afterNewcomer = async () => {}): Pr
   await db.transaction(async (tx) => {
     const count = await tx.bucket("projects").find(query).count();
     if (tx.attempt === 1) {
-      await db.bucket("projects").put("NEWCOMER", { owner: "ann", note: "VALUE".padEnd(5000) });
-      await afterNewcomer();
+      await tx.outside(() => db.bucket("projects").put("NEWCOMER", { owner: "ann", note: "VALUE".padEnd(5000) }));
+      await tx.outside(() => afterNewcomer());
     }
     await tx.bucket("notes").put(count === 0 ? "refused" : "kept", count);
   });

@@ -30,10 +30,12 @@ async function expectNoRepetition(db, beforeWrites) {
         if (tx.attempt > 1) return "repeated";
         await tx.lock(["locked"], { bucket: "docs" });
         beforeWrites();
-        writes.push(bucket.put(`d${++count}`, { n: 1 }));
-        writes.push(db.bucket("docs").put("locked", 1), bucket.put("locked", 1));
-        await untilSent();
-        const found = await read(bucket);
+        const found = await tx.outside(async () => {
+          writes.push(bucket.put(`d${++count}`, { n: 1 }));
+          writes.push(db.bucket("docs").put("locked", 1), bucket.put("locked", 1));
+          await untilSent();
+          return read(bucket);
+        });
         await tx.bucket("docs").put("locked", (await tx.bucket("docs").get("locked")) + 1);
         return found;
       });

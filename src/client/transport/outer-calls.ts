@@ -61,7 +61,9 @@ export class OuterCalls {
   check(request: BinaryRequest, isRead: boolean): void {
     if (ON_KEYS.has(request.type)) return;
     if (!isRead || REPEATABLE_WRITES.has(request.type)) this.refuseWrite();
-    else if ("bucket" in request && !STABLE_READS.has(request.type)) this.noteRead(request.bucket);
+    // The writes of `tx.queue` have their own conditions, so a read of a queue cannot make them undo another write.
+    else if ("bucket" in request && !("queue" in request) && !STABLE_READS.has(request.type))
+      this.noteRead(request.bucket);
   }
 }
 

@@ -13,7 +13,7 @@ test.each([
   const countKeys = (intrudes: boolean) =>
     db.transaction(async (tx) => {
       const entries = await Array.fromAsync(tx.bucket("b").scan({ prefix: "k" }));
-      if (intrudes && entries.length === 0) await db.bucket("b").put("k1", 1);
+      if (intrudes && entries.length === 0) await tx.outside(() => db.bucket("b").put("k1", 1));
       await tx.bucket("b").put("count", entries.length);
       return entries.length;
     });

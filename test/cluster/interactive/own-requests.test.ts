@@ -20,11 +20,13 @@ test.each(["inside the process", "over a socket"])("%s, the holder of a lock can
   let waiter: Promise<unknown> | undefined;
   await db.transaction(async (tx) => {
     await tx.lock(["hot"], { bucket: "items" });
-    waiter = db.transaction((other) => other.bucket(items).put("hot", { kind: "tea" }));
-    await until(async () => (await observer.locks()).some(({ state }) => state === "waiting"));
-    const written = items.put("plain", { kind: "tea" });
-    expect(await found()).toEqual(["plain"]);
-    await Promise.all([written, proven.root()]);
+    await tx.outside(async () => {
+      waiter = db.transaction((other) => other.bucket(items).put("hot", { kind: "tea" }));
+      await until(async () => (await observer.locks()).some(({ state }) => state === "waiting"));
+      const written = items.put("plain", { kind: "tea" });
+      expect(await found()).toEqual(["plain"]);
+      await Promise.all([written, proven.root()]);
+    });
   });
   await waiter;
   expect(await found()).toEqual(["hot", "plain"]);

@@ -59,7 +59,7 @@ async function holdSpanLocks(db, where: object, key: string, intrude: () => Prom
       return await mayEnd.promise;
     }
     await tx.bucket("projects").find({ where }).count();
-    await intrude();
+    await tx.outside(intrude);
     await tx.bucket("projects").put(key, {});
   });
   await Promise.race([begun.promise, ended]);
@@ -162,7 +162,7 @@ longTest("a span beyond one step notices a newcomer at its end", async () => {
   await db.bucket("projects").putMany(Array.from({ length: 2500 }, (_, at) => [`p${at}`, { owner: "ann" }]));
   const count = await db.transaction(async (tx) => {
     const { length } = await Array.fromAsync(tx.bucket("projects").find({ where: { owner: "ann" } }));
-    if (tx.attempt === 1) await db.bucket("projects").put("z", { owner: "ann" });
+    if (tx.attempt === 1) await tx.outside(() => db.bucket("projects").put("z", { owner: "ann" }));
     await tx.bucket("projects").put("count", length);
     return length;
   });
@@ -190,7 +190,7 @@ test("a transaction that plain inserts starve says so at its deadline", async ()
           .bucket("projects")
           .find({ where: { owner: "ann" } })
           .count();
-        await db.bucket("projects").put(crypto.randomUUID(), { owner: "ann" });
+        await tx.outside(() => db.bucket("projects").put(crypto.randomUUID(), { owner: "ann" }));
         await tx.bucket("projects").put("count", 1);
         attempts = tx.attempt;
       },

@@ -85,7 +85,7 @@ test.each([1, 3])("with %d shards, a committed answer is that of a plain query a
       await tx.bucket("1").put("round", round);
       for (const [key, value] of own) await change(tx.bucket("0"), key, value);
       const found = await answerOf(tx.bucket("0"), query, kind);
-      if (tx.attempt === 1) await change(stored, ...intruder);
+      if (tx.attempt === 1) await tx.outside(() => change(stored, ...intruder));
       return { found, attempt: tx.attempt };
     });
     attemptCounts.add(answer.attempt);

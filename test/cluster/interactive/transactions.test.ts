@@ -44,7 +44,7 @@ describe.each([1, 4])("%d shards", (shards) => {
       await own.expire("old", new Date(Date.now() - 5));
       expect(await failure(own.put("x", 0, { ifAbsent: true }))).toMatchObject({ code: "CONFLICT", key: "x" });
       expect(await own.getMany(["x", "gone", "old"])).toEqual([5, undefined, undefined]);
-      expect(await a.getMany(["x", "gone"])).toEqual([1, 1]);
+      expect(await tx.outside(() => a.getMany(["x", "gone"]))).toEqual([1, 1]);
       void tx.bucket(b.name).put("not awaited", 2, { ttlMs: 60_000 });
       return tx.attempt;
     });
@@ -87,7 +87,7 @@ describe.each([1, 4])("%d shards", (shards) => {
     await db.transaction(async (tx) => {
       await tx.bucket(bucket).getMany(names(others));
       const x = await tx.bucket(bucket).get("x");
-      await bucket.batch().increment("x").increment("y").commit({ atomic: true });
+      await tx.outside(() => bucket.batch().increment("x").increment("y").commit({ atomic: true }));
       differences.push(x! - (await tx.bucket(bucket).get("y"))!);
     });
     expect(differences).toEqual([0]);
@@ -142,7 +142,7 @@ describe.each([1, 4])("%d shards", (shards) => {
       const own = tx.bucket(bucket);
       await Array.fromAsync(own.scan({ start: "a", end: "z" }));
       await Array.fromAsync(own.scan({ start: "z", end: "m" }));
-      if (tx.attempt === 1) await bucket.put("p", 0);
+      if (tx.attempt === 1) await tx.outside(() => bucket.put("p", 0));
       await own.put("a", 1);
       return tx.attempt;
     });

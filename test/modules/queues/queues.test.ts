@@ -177,7 +177,7 @@ describe.each([
     const runCount = await db.transaction(async (tx) => {
       await tx.queue(queue).add(1);
       await tx.queue(queue).add(2, { id: "taken" });
-      await queue.add(3);
+      await tx.outside(() => queue.add(3));
       held ??= heldWorker(queue);
       await held.run(0);
       return tx.attempt;
@@ -212,11 +212,8 @@ describe.each([
       await tx.bucket("orders").put(queue.name, 1);
       await errorOf(tx.queue(queue).finish(job));
       if (tx.attempt > 1) return;
-      expect([await queue.remove("x"), await queue.remove("x"), await queue.add(2, { id: "x" })]).toEqual([
-        true,
-        false,
-        "x",
-      ]);
+      const replace = async () => [await queue.remove("x"), await queue.remove("x"), await queue.add(2, { id: "x" })];
+      expect(await tx.outside(replace)).toEqual([true, false, "x"]);
       await held.run(1);
     });
     expect(await errorOf(finishing)).toBeInstanceOf(LeaseLostError);
