@@ -19,16 +19,13 @@ export async function connect(
   more?: Partial<ConnectOptions>,
 ): Promise<Database> {
   const isUrl = typeof target === "string" || target instanceof URL;
-  if (isUrl && more !== undefined) checkOptions("connect", more);
-  const options = isUrl ? optionsOfUrl(String(target), more ?? {}) : mergedOptions(target, more);
-  checkOptions("connect", options);
-  if (options.tls !== undefined) checkOptions("tls", options.tls);
+  const options = isUrl ? optionsOfUrl(String(target), mergedOptions({}, more)) : mergedOptions(target, more);
   for (const node of checkedList(options.nodes, "nodes")) {
     // Such a text may have a password, so the error does not quote it.
     if (/@|:\/\//.test(node)) throw new InvalidArgumentError("nodes are host:port; pass a URL as connect(url)");
     if (!isAddress(node)) throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
-  const settings = settingsOf(options);
+  const settings = settingsOf(options.tls ? { ...options, tls: checkOptions("tls", options.tls) } : options);
   // The package's entry imports this file, and a precompiled `open` needs the source of none of these.
   const [{ openSocketChannel }, { RetryingCaller }, { ChannelDatabase }] = await Promise.all([
     import("./transport/open-socket.ts"),

@@ -5,6 +5,7 @@
  */
 import { EnvelopeError, type ErrorCode, type Retry } from "../core/errors.ts";
 import { parseIfJson } from "../core/text/exact-json.ts";
+import type { StepResult } from "./database.ts";
 import type { SchemaIssue } from "./standard-schema.ts";
 
 // biome-ignore lint/performance/noBarrelFile: programs catch the class that all others extend
@@ -125,6 +126,12 @@ export class NotAFloatError extends withCode("NOT_A_FLOAT") {}
 export class NoKeyError extends withCode("NO_KEY") {}
 export class DeadlineExceededError extends withCode("DEADLINE_EXCEEDED") {}
 export class CancelledError extends withCode("CANCELLED") {}
+
+/** A step of a batch that is not atomic has failed. The error has the class and the code of that failure. */
+export interface BatchError extends EnvelopeError {
+  /** The result of every step, in order. The steps that are done stay done. */
+  readonly results: readonly StepResult[];
+}
 
 /** The bucket's schema rejects a value that was written or read. */
 export class SchemaError extends InvalidArgumentError {

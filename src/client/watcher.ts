@@ -4,7 +4,7 @@ import { TUPLE_ESCAPE } from "../core/text/tuple-format.ts";
 import { callOrigin, withFrames } from "./transport/caller-frames.ts";
 import { onAbort } from "./transport/call-deadline.ts";
 import type { WatchEvent, Watcher, WatchArguments, WatchTarget } from "./database.ts";
-import { CancelledError, InvalidArgumentError } from "./errors.ts";
+import { CancelledError } from "./errors.ts";
 import type { KeyCalls } from "./key-calls.ts";
 import { keyBytes, dateOf, rangeKey } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
@@ -28,7 +28,6 @@ export class BucketWatcher<T> implements Watcher<T> {
   constructor({ caller, bucket }: KeyCalls, values: Values<T>, target: WatchTarget, options: WatchArguments) {
     checkOptions("watch", options);
     const { since = null, signal = null, timeoutMs } = options;
-    if (since !== null && typeof since !== "string") throw new InvalidArgumentError("since is the token of a watch");
     // Checks the timeout and the signal.
     caller.deadline(options).release();
     const isPrefix = typeof target === "object" && target !== null && "prefix" in target;

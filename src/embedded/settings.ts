@@ -103,7 +103,6 @@ function inMemory(settings: NodeSettings, isMemtableSizeGiven: boolean): NodeSet
 
 /** Throws INVALID_ARGUMENT. */
 export function clientSettings(options: DatabaseOptions): Settings {
-  requireOptions(options, "open");
   const settings = settingsOf({ ...CLIENT_DEFAULTS, ...only(options, CLIENT_SETTINGS) });
   settings.trust.keys ??= "own";
   return settings;
@@ -111,18 +110,12 @@ export function clientSettings(options: DatabaseOptions): Settings {
 
 /** The settings of an open node, with those of its ports. Throws CONFIG. */
 export function servedSettings(open: NodeSettings, options: ServeOptions): NodeSettings {
-  requireOptions(options, "serve");
   const ports = settingsFrom(chosen(options, SERVE_SETTINGS, "serve", []), "serve", availableParallelism());
   return { ...open, ...only(ports, SERVE_SETTINGS) };
 }
 
 function optionsOf<Taker extends "open" | "serve">(taker: Taker): OptionOf<Taker>[] {
   return SETTING_NAMES.filter((name): name is OptionOf<Taker> => SETTINGS[name].option === taker);
-}
-
-function requireOptions(options: object, of: string): void {
-  if (typeof options === "object" && options !== null) return;
-  throw new InvalidArgumentError(`the options of ${of} are an object, not ${String(options)}`);
 }
 
 /** The options listed in `names`. Any other except `others` is refused. */

@@ -15,6 +15,8 @@ export interface NearestRequest {
   /** Null if every document passes. */
   readonly filter: Filter | null;
   readonly prefixes: readonly string[];
+  /** Keys with this prefix are left out. */
+  readonly excluded?: string | undefined;
   readonly keysOnly: boolean;
   /** Present if the documents are hashes. */
   readonly hashFields?: HitFields | undefined;

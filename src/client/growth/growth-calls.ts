@@ -61,8 +61,6 @@ export class GrowthCalls implements Growth {
   }
 
   async #complete(order: PlainRequest, subject: string, options: GrowOptions): Promise<void> {
-    if (options.onProgress !== undefined && typeof options.onProgress !== "function")
-      throw new InvalidArgumentError("onProgress is a function");
     const ticket = await this.#order(order, options);
     for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
       const progress = await this.#document<GrowthProgress>({ type: "growthStatus" }, options).catch((cause) => {
@@ -101,6 +99,7 @@ function growthFields(shardCount: number, { forgetPast }: PlanOptions) {
 
 function placeOf(to: Destination): { readonly to: "shard" | "spread" | "slots"; readonly shard: number } {
   if (to === "spread" || to === "slots") return { to, shard: 0 };
-  if (Number.isSafeInteger(to?.shard) && to.shard >= 0) return { to: "shard", shard: to.shard };
+  if (Number.isSafeInteger(to?.shard) && to.shard >= 0)
+    return { to: "shard", shard: checkOptions("the target of a move", to).shard };
   throw new InvalidArgumentError('a bucket moves to { shard: number }, "spread" or "slots"');
 }

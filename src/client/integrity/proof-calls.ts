@@ -14,7 +14,7 @@ import { verifyHead, verifyProof } from "../../proofs/verifier.ts";
 import type { CallOptions, GetOptions, VerifyOptions } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import type { KeyCalls } from "../key-calls.ts";
-import { checkOptions } from "../known-options.ts";
+import { checkOptions, plainOptions } from "../known-options.ts";
 import type { CallDeadline } from "../transport/call-deadline.ts";
 import { deadlineError } from "../transport/retry-policy.ts";
 import { plainCall, type RetryingCaller } from "../transport/retrying-caller.ts";
@@ -30,9 +30,7 @@ interface Verified {
   readonly value: Uint8Array | null;
 }
 
-/** Throws INVALID_ARGUMENT for options that leave any doubt. */
 export function wantsVerification({ verify = false, read }: GetOptions): boolean {
-  if (typeof verify !== "boolean") throw new InvalidArgumentError(`verify is true or false, not ${String(verify)}`);
   if (verify && typeof read === "object") throw new InvalidArgumentError("a stale read cannot be verified");
   return verify;
 }
@@ -78,7 +76,7 @@ export function fetchVerified(
   options: CallOptions,
   takesNewOrigin = false,
 ): Promise<Verified> {
-  return calls.whole(options, (options) => verifyInTurn(calls, key, options, takesNewOrigin));
+  return calls.whole(plainOptions(options), (options) => verifyInTurn(calls, key, options, takesNewOrigin));
 }
 
 async function verifyInTurn(

@@ -52,9 +52,9 @@ export async function* differences<T>(
   values: Values<T>,
   from: PastTime,
   to: PastTime,
-  options: DifferenceOptions,
+  given: DifferenceOptions,
 ): AsyncGenerator<Difference<T>, void, undefined> {
-  checkOptions("changes", options);
+  const options = checkOptions("changes", given);
   const [since, until] = [pointOf(from), pointOf(to)];
   const earlier = new PastCalls(caller, bucket, () => since);
   for await (const page of new PastCalls(caller, bucket, () => until).pages({ ...options, keysOnly: false }, since)) {

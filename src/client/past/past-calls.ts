@@ -5,7 +5,7 @@ import { type Call, type RetryingCaller, expected, bucketRead, type ReplyOf } fr
 import type { CallOptions, CountOptions, PastTime, ScanOptions } from "../database.ts";
 import { InvalidArgumentError, ProtocolError } from "../errors.ts";
 import { KeyCalls } from "../key-calls.ts";
-import { checkedVersion } from "../keys.ts";
+import { checkedInstant, checkedVersion } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
 import { errorFrom } from "../transport/retry-policy.ts";
 import { scanPages, wireScan } from "../scan.ts";
@@ -83,7 +83,7 @@ export function pointOf(time: PastTime): PastPoint {
   if (typeof ms !== "number" || !Number.isSafeInteger(Math.floor(ms)) || ms < 0) {
     throw new InvalidArgumentError("a moment is a Date or milliseconds since 1970, or a version");
   }
-  return { kind: "time", value: BigInt(Math.floor(ms)) };
+  return { kind: "time", value: BigInt(Math.floor(checkedInstant(ms))) };
 }
 
 /** The upper 48 bits of a version are milliseconds since 1970. */

@@ -1,8 +1,9 @@
 /** A worker's hold on one job, and the `Job` that its handler gets. */
 import { AsyncResource } from "node:async_hooks";
-import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import { JOB_ERROR_BYTES_MAX, type JobReport, type WireJob } from "../../wire/queue-format.ts";
 import { LeaseLostError } from "../errors.ts";
+import { keyText } from "../keys.ts";
 import type { Job } from "./queue-types.ts";
 
 const ENCODER = new TextEncoder();
@@ -50,7 +51,7 @@ export class Lease {
   }
 
   lostError(): LeaseLostError {
-    return new LeaseLostError(`the worker no longer holds the job ${JSON.stringify(text(this.taken.id))}`);
+    return new LeaseLostError(`the worker no longer holds the job ${JSON.stringify(keyText(this.taken.id))}`);
   }
 
   report(outcome: JobReport["outcome"], error: Error | null = null, delayMs = 0): JobReport {
@@ -82,7 +83,7 @@ export class LeasedJob<T> implements Job<T> {
   readonly #lease: Lease;
 
   constructor(lease: Lease) {
-    this.id = text(lease.taken.id);
+    this.id = keyText(lease.taken.id);
     this.attempt = lease.taken.attempt;
     this.#lease = lease;
   }

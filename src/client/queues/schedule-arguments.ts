@@ -31,7 +31,7 @@ export function ruleOf({
 }
 
 /** A text from a file or a variable often ends with a line break. */
-function trimmed(option: string, value: unknown): string {
-  if (typeof value === "string" && value.length <= TEXT_LENGTH_MAX) return checkedText(value.trim());
+function trimmed(option: string, value: string): string {
+  if (value.length <= TEXT_LENGTH_MAX) return checkedText(value.trim());
   throw new InvalidArgumentError(`${option} is a string of at most ${TEXT_LENGTH_MAX} characters`);
 }

@@ -1,5 +1,4 @@
 /** Passes the errors of one worker to its `onError`. Without that callback, the serious ones become warnings. */
-import { InvalidArgumentError } from "../errors.ts";
 import { warn, warnOnce } from "../known-options.ts";
 import { inOwnContext, type Lease } from "./lease.ts";
 import type { QueueCalls } from "./queue-calls.ts";
@@ -11,7 +10,6 @@ export class WorkerErrors<T> {
   #hasWarnedOfJob = false;
 
   constructor(calls: QueueCalls<T>, onError: WorkOptions<T>["onError"]) {
-    if (onError !== undefined && typeof onError !== "function") throw new InvalidArgumentError("onError is a function");
     this.#calls = calls;
     this.#onError = onError;
   }

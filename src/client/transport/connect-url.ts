@@ -20,8 +20,7 @@ export function optionsOfUrl(url: string, more: Partial<ConnectOptions>): Connec
   }
   const [, secure, login, hosts = "", path = "/", query = ""] = match;
   if (path !== "/") throw invalid("has no path; choose the bucket with db.bucket(name)");
-  const given = Object.fromEntries(Object.entries(more).filter(([, value]) => value !== undefined));
-  const options = { nodes: hosts.split(",").map(addressOf), ...loginOf(login), ...queryOptions(query), ...given };
+  const options = { nodes: hosts.split(",").map(addressOf), ...loginOf(login), ...queryOptions(query), ...more };
   return secure === "" ? options : { ...options, tls: more.tls ?? {} };
 }
 

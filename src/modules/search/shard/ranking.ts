@@ -68,12 +68,12 @@ export class Ranking {
 
   #consider(rows: Rows, found: { key: string; entryKey: Uint8Array; entry: Version }, budget: Budget): void {
     const { key, entryKey, entry } = found;
-    const { filter, prefixes, keysOnly, hashFields } = this.#request;
+    const { filter, prefixes, excluded, keysOnly, hashFields } = this.#request;
     const { metric } = this.#field.vector!;
     const { stampHigh, stampLow } = entry;
     const distance = exactDistance(metric, this.vector, storedValue(entry));
     budget.read(entry);
-    if (distance > this.#distanceMax || !covers(prefixes, key)) return;
+    if (distance > this.#distanceMax || !covers(prefixes, key) || (excluded && key.startsWith(excluded))) return;
     // The vector of a hash may be a field that has expired.
     if (filter === null && keysOnly && hashFields === undefined)
       return this.#keep([distance, key, EMPTY_BYTES, entry.expiryMs]);
