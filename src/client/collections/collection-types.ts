@@ -2,16 +2,16 @@
  * The types of `bucket.asHash(key)` and its relatives. Values go through the bucket's codec and schema. Fields and the
  * members of sets are text. Each call is atomic, and a write is executed once. A key of another type gives WRONGTYPE.
  */
-import type { CallOptions, Key } from "../entry-types.ts";
+import type { CallOptions, KeyFor } from "../entry-types.ts";
 
-export interface BucketCollections<T> {
+export interface BucketCollections<T, K = string, In = T> {
   /** A handle makes no request. The collection exists from its first write until its last member is removed. */
-  asHash(key: Key, options?: CollectionOptions): Hash<T>;
-  asList(key: Key, options?: CollectionOptions): List<T>;
-  asSet(key: Key, options?: CollectionOptions): MemberSet;
-  asSortedSet(key: Key, options?: CollectionOptions): SortedSet;
+  asHash(key: KeyFor<K>, options?: CollectionOptions): Hash<T, In>;
+  asList(key: KeyFor<K>, options?: CollectionOptions): List<T, In>;
+  asSet(key: KeyFor<K>, options?: CollectionOptions): MemberSet;
+  asSortedSet(key: KeyFor<K>, options?: CollectionOptions): SortedSet;
   /** A stream remains when it is empty. */
-  asStream(key: Key, options?: CollectionOptions): Stream<T>;
+  asStream(key: KeyFor<K>, options?: CollectionOptions): Stream<T, In>;
 }
 
 /** They apply to each call of the handle. */
@@ -30,32 +30,32 @@ export interface Collection<Item> extends AsyncIterable<Item> {
   size(): Promise<number>;
 }
 
-export interface Hash<T> extends Collection<[field: string, value: T]> {
+export interface Hash<T, In = T> extends Collection<[field: string, value: T]> {
   get(field: string): Promise<T | undefined>;
   getMany(fields: readonly string[]): Promise<(T | undefined)[]>;
   getAll(): Promise<Map<string, T>>;
   has(field: string): Promise<boolean>;
   /** True if the field is new. */
-  set(field: string, value: T): Promise<boolean>;
+  set(field: string, value: In): Promise<boolean>;
   /** Returns the number of new fields. */
-  setMany(entries: Iterable<readonly [string, T]> | Readonly<Record<string, T>>): Promise<number>;
+  setMany(entries: Iterable<readonly [string, In]> | Readonly<Record<string, In>>): Promise<number>;
   /** Returns the number of fields that existed. */
   delete(...fields: string[]): Promise<number>;
   increment(field: string, by?: number): Promise<number>;
 }
 
 /** The methods are named like those of an array, and a negative index counts from the end. */
-export interface List<T> extends Collection<T> {
+export interface List<T, In = T> extends Collection<T> {
   /** These two return the new length. */
-  push(...values: T[]): Promise<number>;
-  unshift(...values: T[]): Promise<number>;
+  push(...values: In[]): Promise<number>;
+  unshift(...values: In[]): Promise<number>;
   pop(options?: WaitOptions): Promise<T | undefined>;
   pop(): Promise<T | undefined>;
   shift(options?: WaitOptions): Promise<T | undefined>;
   shift(): Promise<T | undefined>;
   at(index: number): Promise<T | undefined>;
   /** Rejects if the index does not exist. */
-  set(index: number, value: T): Promise<void>;
+  set(index: number, value: In): Promise<void>;
   /** `end` is not included. */
   slice(start?: number, end?: number): Promise<T[]>;
   /** Keeps only what `slice` would return. */
@@ -110,9 +110,9 @@ export interface StreamEntry<T> {
   readonly fields: Record<string, T>;
 }
 
-export interface Stream<T> extends Collection<StreamEntry<T>> {
+export interface Stream<T, In = T> extends Collection<StreamEntry<T>> {
   /** Returns the id. With `maxLength` the oldest entries beyond it are removed. */
-  add(fields: Readonly<Record<string, T>>, options?: { readonly maxLength?: number }): Promise<string>;
+  add(fields: Readonly<Record<string, In>>, options?: { readonly maxLength?: number }): Promise<string>;
   /** The entries after an id, or from the first on. With `reverse`, those before it, or from the last on. */
   range(range?: {
     readonly after?: string;

@@ -1,6 +1,6 @@
 /** The interface of ledgers, states and verified reads. Types only. */
 import type { Head, Proof, Trust, VerifiedHead } from "../../proofs/proof.ts";
-import type { CallOptions, Key } from "../entry-types.ts";
+import type { CallOptions, KeyFor } from "../entry-types.ts";
 
 export type { Head, Proof, Trust, VerifiedHead };
 
@@ -20,17 +20,17 @@ export interface VerifyOptions extends CallOptions {
 }
 
 /** The calls of a bucket that was created with `integrity`. */
-export interface BucketIntegrity<T, K = string> {
+export interface BucketIntegrity<T, K = string, In = T> {
   /**
    * Adds a new key to a ledger, and returns the number of its record, from 0. Rejects with APPEND_ONLY if the key
    * exists. The record is added once, even if the request has to be sent again.
    */
-  add(key: Key, value: T, options?: CallOptions): Promise<number>;
+  add(key: KeyFor<K>, value: In, options?: CallOptions): Promise<number>;
   readonly ledger: Ledger<T, K>;
   /** Returns the signed head, which includes every acknowledged write. Anybody can keep it as JSON and verify it. */
   root(options?: VerifyOptions): Promise<Head>;
   /** Like `root`, with the value of a key and its path. Rejects with ProofError if a ledger lacks the key. */
-  prove(key: Key, options?: VerifyOptions): Promise<Proof>;
+  prove(key: KeyFor<K>, options?: VerifyOptions): Promise<Proof>;
   /**
    * Accepts the present origin of a bucket that has been restored. A ledger must still extend the last verified head.
    * Otherwise this rejects with ProofError, and only `db.heads.delete(name)` gives up that head.

@@ -1,6 +1,6 @@
 /** The interface of published messages. They use the channels of the Redis port. Types only. */
 import type { Codec } from "../codec-interface.ts";
-import type { CallOptions } from "../entry-types.ts";
+import type { AsJson, CallOptions, NameIfJsonChanges, PlainJson } from "../entry-types.ts";
 
 export interface PublishOptions<T> extends CallOptions {
   /** For rights, the channel counts as a key of this bucket (default: "0"). All buckets share the channels. */
@@ -41,6 +41,8 @@ export interface DatabaseMessages {
    * the connection is lost meanwhile, the call rejects with UNKNOWN_OUTCOME.
    */
   publish<T>(channel: string, value: T, options?: PublishOptions<T>): Promise<void>;
+  /** With the codec `json`, a Date arrives as a string. */
+  subscribe<T>(channel: NameIfJsonChanges<T>, options?: PlainJson<SubscribeOptions<T>>): Subscription<AsJson<T>>;
   /** Delivers the messages of a channel, each at most once. It returns by itself after a lost connection. */
   subscribe<T = unknown>(channel: string, options?: SubscribeOptions<T>): Subscription<T>;
 }

@@ -1,18 +1,18 @@
 /** The interface of job queues. Types only. */
 import type { JobCounts, JobState } from "../../wire/queue-format.ts";
 import type { Codec } from "../codec-interface.ts";
-import type { CallOptions } from "../entry-types.ts";
+import type { AsJson, CallOptions, JsonInput, NameIfJsonChanges, PlainJson, SchemaInput } from "../entry-types.ts";
 import type { StandardSchema } from "../standard-schema.ts";
 
 export type { JobCounts, JobState };
 
-export interface QueueOptions<T> {
+export interface QueueOptions<T, Input = unknown> {
   /** The bucket of the queue, which decides the rights and the quota (default: `queues`). The first use creates it. */
   readonly bucket?: string;
   /** Default: JSON. */
   readonly codec?: Codec<T>;
   /** Validates each value when it is added, and again before its handler runs. */
-  readonly schema?: StandardSchema<T>;
+  readonly schema?: StandardSchema<T, Input>;
   /** The most runs of a job (default: 5). A job keeps the number of its producer, if that has named one. */
   readonly attempts?: number;
   /**
@@ -118,7 +118,7 @@ export interface JobAdds<T, Options> {
   add(value: T, options: Options): Promise<string | null>;
 }
 
-export interface Queue<T> extends JobAdds<T, JobOptions & CallOptions> {
+export interface Queue<T, In = T> extends JobAdds<In, JobOptions & CallOptions> {
   readonly name: string;
   /**
    * Starts a worker. A job is done when its handler returns. If the handler throws, the job runs again after a delay,
@@ -139,7 +139,7 @@ export interface Queue<T> extends JobAdds<T, JobOptions & CallOptions> {
    * Adds a job with this value at each time, unless the last one is still waiting, delayed or running. The same
    * arguments change nothing, and others replace the schedule of this name.
    */
-  schedule(name: string, value: T, options: ScheduleOptions): Promise<void>;
+  schedule(name: string, value: In, options: ScheduleOptions): Promise<void>;
   /** Ends a schedule, and leaves its jobs. False if no schedule has this name. */
   unschedule(name: string, options?: CallOptions): Promise<boolean>;
   /** The schedules in the order of their names. */
@@ -147,7 +147,7 @@ export interface Queue<T> extends JobAdds<T, JobOptions & CallOptions> {
 }
 
 /** A queue in a transaction. Its changes take effect exactly if the transaction commits. */
-export interface TransactionQueue<T> extends JobAdds<T, JobOptions> {
+export interface TransactionQueue<T, In = T> extends JobAdds<In, JobOptions> {
   /**
    * Finishes the job of a handler, so that the transaction's writes happen once. The transaction fails with
    * `LeaseLostError` if the lease is lost.
@@ -156,11 +156,17 @@ export interface TransactionQueue<T> extends JobAdds<T, JobOptions> {
 }
 
 export interface DatabaseQueues {
+  /** Without a schema, a Date is read as a string. */
+  queue<T>(name: NameIfJsonChanges<T>, options?: PlainJson<QueueOptions<T>>): Queue<AsJson<T>, JsonInput<T>>;
   /** Returns a handle to a job queue, without sending a request. */
-  queue<T = unknown>(name: string, options?: QueueOptions<T>): Queue<T>;
+  queue<T = unknown, Input = unknown>(name: string, options?: QueueOptions<T, Input>): Queue<T, SchemaInput<T, Input>>;
 }
 
 export interface TransactionQueues {
+  queue<T>(name: NameIfJsonChanges<T>, options?: PlainJson<QueueOptions<T>>): TransactionQueue<AsJson<T>, JsonInput<T>>;
   /** Opens a queue in the transaction. Pass its name, or a queue of the database to use its options. */
-  queue<T = unknown>(queue: string | Queue<T>, options?: QueueOptions<T>): TransactionQueue<T>;
+  queue<T = unknown, Input = unknown>(
+    queue: string | Queue<T, Input>,
+    options?: QueueOptions<T, Input>,
+  ): TransactionQueue<T, SchemaInput<T, Input>>;
 }
