@@ -47,8 +47,6 @@ const INTERFACES: Record<string, string[]> = {
   Stream: ["Stream"],
   "Consumer group": ["StreamGroup"],
 };
-/** It has only the methods of a promise. */
-const UNLISTED = ["Written"];
 
 /** The methods of each public interface that has any. */
 function declaredMethods(): Map<string, string[]> {
@@ -74,7 +72,7 @@ function functionsOf(entry: object): string[] {
 const declared = declaredMethods();
 
 test("every interface with methods belongs to a heading", () => {
-  expect([...declared.keys()].sort()).toEqual([...new Set(Object.values(INTERFACES).flat()), ...UNLISTED].sort());
+  expect([...declared.keys()].sort()).toEqual([...new Set(Object.values(INTERFACES).flat())].sort());
 });
 
 test("each heading lists its methods once, and no others", () => {

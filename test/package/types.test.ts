@@ -56,7 +56,7 @@ type City = { name: string; kind: "a" | "b"; pop?: number; tags: string[]; at: D
 export async function f(db: Database) {
   const c = db.bucket<City>("c");
   await c.indexes.create("i", { fields: { name: "string", pop: "number", tags: "string[]", at: "string", "address.zip": { type: "string", caseSensitive: false }, "lines.n": "number", v: { type: "vector", dimensions: 3 }, ok: "boolean", "meta.x": "number" } });
-  const p = await c.find({ where: { kind: { in: ["a"], gte: "a0" }, pop: { gte: 5n }, tags: "x", at: { lt: new Date() }, address: null, "lines.sku": "s", "meta.y": 5, "parent.name": "x", $or: [{ ok: true }] }, orderBy: "pop" });
+  const p = await c.find({ where: { kind: { in: ["a"], gte: "a0" }, pop: { gte: 5n }, tags: "x", at: { lt: new Date() }, address: { exists: false }, "lines.sku": "s", "meta.y": 5, "parent.name": "x", $or: [{ ok: true }] }, orderBy: "pop" });
   const n: string = p.entries[0]!.value.name + p.entries[0]!.key;
   for await (const e of c.find({ keysOnly: true })) e.key.length;
   const prepared = {} as { find: FindOptions<City>; near: NearestOptions<City>; scan: ScanOptions; page: PageOptions; keysOnly: boolean };
@@ -104,41 +104,105 @@ export async function f(db: Database) {
 export const g = <T>(b: Bucket<T>): Bucket<unknown> => b;
 `;
 
-/** `put` gave a `Promise<void>` before it told versions. */
-const PUTS = `
-import type { Bucket, Version } from "envelopedb/client";
+/** The types of reads, writes and keys follow from the codec, the schema and the type of the keys. */
+const VALUES = `
+import { type EmbeddedDatabase } from "envelopedb";
+import { type Bucket, type Database, type FindOptions, json, type Queue, type StandardSchema, structured, type Tuple, type Version } from "envelopedb/client";
 
-export async function goOn(users: Bucket<number>): Promise<void> {
-  const first = await users.put("ann", 1);
-  if (first !== undefined) await users.put("ann", 2, { ifVersion: first });
-  let next: Version | undefined = await users.put("ann", 3);
-  next = await users.put("ann", 4);
-  console.log(next);
-  // @ts-expect-error an older server tells none
-  const sure: Version = await users.put("ann", 5);
-  console.log(sure);
+interface Session { user: string; at: Date; seen?: { times: Date[] }; pair?: [Date, number] }
+type Tree = string | Tree[] | { [name: string]: Tree };
+declare const dated: StandardSchema<Session, Session>;
+declare const defaults: StandardSchema<{ name: string; role: "a" | "b" }, { name: string; role?: "a" | "b" | undefined }>;
+
+export async function dates(db: Database, embedded: EmbeddedDatabase, prepared: FindOptions<Session>) {
+  const sessions = db.bucket<Session>("s");
+  const version: Version = await sessions.put("a", { user: "ann", at: new Date() });
+  const read = (await sessions.get("a"))!;
+  const texts: (string | undefined)[] = [read.at, read.seen?.times[0], read.pair?.[0], embedded.bucket<Session>("s").getSync("a")?.at];
+  // @ts-expect-error a string is compared with a Date
+  read.at < new Date();
+  await sessions.put("a", { ...read, seen: { times: [new Date()] } }, { ifVersion: version });
+  texts.push((await sessions.update("a", (old) => ({ ...old!, at: new Date() }))).at);
+  await sessions.asList("l").push({ user: "ann", at: new Date() });
+  await sessions.batch().put("a", { user: "ann", at: new Date() }).commit();
+  await sessions.find({ where: { at: new Date(), "seen.times": { lt: new Date() } } });
+  await sessions.find(prepared);
+  texts.push((await db.bucket("s", { codec: json<Session>() }).get("a"))?.at);
+  texts.push((await (await db.snapshot()).bucket<Session>("s").get("a"))?.at);
+  const queue = db.queue<Session>("q");
+  queue.work((job) => texts.push(job.value.at));
+  for await (const { value } of db.subscribe<Session>("c")) texts.push(value.at);
+  await db.transaction(async (tx) => {
+    texts.push((await tx.bucket(sessions).get("a"))?.at, (await tx.bucket<Session>("s").get("a"))?.at);
+    await tx.bucket(sessions).put("a", { user: "ann", at: new Date() });
+    await tx.queue(queue).add({ user: "ann", at: new Date() });
+  });
+  const kept: Bucket<Session>[] = [
+    db.bucket<Session>("s", { codec: structured() }),
+    db.bucket("s", { schema: dated }),
+    db.bucket<Session>("s", { schema: dated, codec: json() }),
+  ];
+  await db.transaction(async (tx): Promise<Date | undefined> => (await tx.bucket(kept[0]!).get("a"))?.at);
+  // @ts-expect-error its reads give no Date
+  const wrong: Bucket<Session> = db.bucket("s");
+  const trees: Bucket<Tree> = db.bucket<Tree>("t");
+  const wide: Bucket<unknown> = sessions;
+  return sessions;
+}
+export const generic = <T>(db: Database): [Bucket<T>, Queue<T>] => [db.bucket<T>("b"), db.queue<T>("q")];
+export const checked = <T>(db: Database, schema: StandardSchema<T>): Bucket<T> => db.bucket("b", { schema });
+export const copy = <T>(db: Database, bucket: Bucket<T>, value: T) => db.transaction((tx) => tx.bucket(bucket).put("a", value));
+
+export async function inputs(db: Database, embedded: EmbeddedDatabase) {
+  const users = db.bucket("u", { schema: defaults });
+  await users.put("a", { name: "Ann" });
+  await users.putMany([["a", { name: "Ann" }]]);
+  await users.asHash("h").set("a", { name: "Ann" });
+  await embedded.bucket("u", { schema: defaults }).put("a", { name: "Ann" });
+  await db.transaction((tx) => tx.bucket(users).put("a", { name: "Ann" }));
+  await db.queue("q", { schema: defaults }).add({ name: "Ann" });
+  const role: "a" | "b" = (await users.update("a", () => ({ name: "Ann" }))).role;
+  // @ts-expect-error the name has no default
+  await users.put("a", { role });
+  const plain: Bucket<{ name: string; role: "a" | "b" }> = users;
+  return db.bucket<{ name: string; role: "a" | "b" }>("u", { schema: defaults });
 }
 
-declare function later(run: () => Promise<void>): void;
-export function asBefore(users: Bucket<number>): Promise<void> {
-  const done: Promise<void> = users.put("ann", 1);
-  const begun = users.put("ann", 1);
-  const all: Promise<void>[] = [done, begun, users.put("ann", 1).then(() => undefined)];
-  all.push(users.put("ann", 1));
-  const run = () => users.put("ann", 1);
-  later(run);
-  later(async () => users.put("ann", 1));
-  return Promise.resolve().then(() => users.put("ann", 1));
+export async function tuples(db: Database) {
+  const orders = db.bucket<number, [tenant: string, id: number]>("o", { keys: "tuple" });
+  for await (const { key, keyBytes } of orders.scan({ prefix: ["acme"], end: ["acme", 5] })) await orders.getMany([key, keyBytes]);
+  await orders.put(["acme", 17] as const, 1);
+  // @ts-expect-error the id is a number
+  await orders.get(["acme", "17"]);
+  // @ts-expect-error the id is a number
+  await db.transaction((tx) => tx.bucket(orders).delete(["acme", "17"]));
+  // @ts-expect-error the id is missing
+  orders.batch().put(["acme"], 1);
+  // @ts-expect-error the tenant is a string
+  await orders.count({ prefix: [17] });
+  // @ts-expect-error the tenant is a string
+  await orders.find({ prefix: [17] });
+  const any: Bucket<number, Tuple> = orders;
+  await any.get(["acme", "17"]);
+  await db.bucket<number>("o").get(["acme", "17"]);
 }
-export async function returned(users: Bucket<number>): Promise<void> {
-  return users.put("ann", 1);
-}
-export const inferred = (users: Bucket<number>) => users.put("ann", 1);
 
-class Fake {
-  async put(): Promise<void> {}
+export async function conditions(db: Database, token: string | null) {
+  type Ticket = { [name: string]: unknown; status: "open" | "done"; token: string | null; owner: { [name: string]: unknown; age: number } };
+  const loose = db.bucket<Ticket>("t");
+  await loose.find({ where: { $or: [{ status: "open" }, { other: 5 }], $not: { "owner.age": { lt: 5 } }, token: { exists: false } } });
+  // @ts-expect-error there is no such status
+  loose.find({ where: { status: "opne" } });
+  // @ts-expect-error there is no such status
+  loose.find({ where: { $or: [{ status: "opne" }] } });
+  // @ts-expect-error the age is a number
+  loose.find({ where: { "owner.age": "5" } });
+  // @ts-expect-error null is no condition
+  loose.find({ where: { token } });
+  // @ts-expect-error null is no condition
+  loose.find({ where: { token: { ne: null } } });
+  await db.bucket("t").find({ where: {} as Record<string, unknown> });
 }
-export const mocks: Pick<Bucket<number>, "put">[] = [new Fake(), { put: async () => {} }];
 `;
 
 const QUEUES = `
@@ -218,7 +282,7 @@ test.each(PROJECTS)(
   (compiler, resolution, nodeTypes) => {
     const project = temporaryProject({
       "client.ts": CLIENT,
-      "puts.ts": PUTS,
+      "values.ts": VALUES,
       "queries.ts": QUERIES,
       "queues.ts": QUEUES,
       "client-exports.ts": everyExport("envelopedb/client", "client.d.ts"),

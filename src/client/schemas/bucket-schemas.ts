@@ -58,6 +58,8 @@ export class BucketSchemas<T> implements Schemas {
     checkOptions("schemas.check", options);
     const { bucket, caller } = this.#calls;
     const { version, schema } = options;
+    if (version !== undefined && schema !== undefined)
+      throw new InvalidArgumentError("schemas.check takes a version or a schema, but not both");
     const wanted = { version: wireVersion(version), json: schema === undefined ? null : textOf(schema) };
     let cursor = "";
     do {

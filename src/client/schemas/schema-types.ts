@@ -1,5 +1,5 @@
 /** The interface of schemas and migrations. Types only. */
-import type { CallOptions, Key } from "../entry-types.ts";
+import type { CallOptions, PrefixFor } from "../entry-types.ts";
 import type { Where } from "../find/find-types.ts";
 
 /** A JSON Schema of draft 2020-12, such as the result of zod's `toJSONSchema`. */
@@ -70,10 +70,10 @@ export interface MigrationProgress {
 }
 
 /** `timeoutMs` applies to each request. */
-export interface MigrateOptions<Old = unknown> extends CallOptions {
+export interface MigrateOptions<Old = unknown, K = string> extends CallOptions {
   /** Changes only the values that match, as in `find`. It needs no index. */
-  readonly where?: Where<Old> | undefined;
-  readonly prefix?: Key;
+  readonly where?: Where<Old>;
+  readonly prefix?: PrefixFor<K>;
   readonly after?: string | null | undefined;
   /** Called after each page, when all keys up to the cursor are done. */
   readonly onProgress?: (progress: MigrationProgress) => unknown;
