@@ -14,7 +14,7 @@ export const CAUSED = {
   switching: errorResult("UNAVAILABLE", "the bucket is being switched to its new shards; nothing was done"),
   /** A lock or a hold would have to wait for a delayed operation of its connection (cluster/locks/lock-gate.ts). */
   followsDelayed: errorResult("UNAVAILABLE", "an earlier write of the connection waits for a lock; nothing was done"),
-  /** A leader wants two phases instead of sections. No bucket is fenced, but 0.8.0 takes them only after this code. */
+  /** A leader wants two phases instead of sections. No bucket is fenced, but the code is part of the protocol. */
   sectionsDeclined: errorResult("FENCED", "the leader cannot commit to several buckets in one step; nothing was done"),
   /** A shard has refused to open a session. */
   tooManySessions: errorResult("OVERLOADED", "too many sessions are open"),

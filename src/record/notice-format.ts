@@ -6,7 +6,7 @@
  *     1 key event   u8 event (position in KEY_EVENTS, from 1), u8 flags; builds ignore those that they do not know
  *     2 change      u32 epoch, u64 sequence, blob change (feed-format.ts); empty if it has to be read from the feed
  *     3 emptied     nothing; the key is empty
- *     4 moved       the same, for an id that a move has fenced, which needs Feature.growth
+ *     4 moved       the same, for an id that a move has fenced
  */
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
@@ -16,10 +16,7 @@ import { type Change, decodeChange } from "./feed-format.ts";
 
 export const NoticeKind = { key: 1, change: 2, emptied: 3, moved: 4 } as const;
 
-/**
- * Named as in Redis's keyspace notifications. Those from `hset` on come only from commands that need
- * Feature.collections, so no member that would reject them can get them.
- */
+/** Named as in Redis's keyspace notifications. */
 const KEY_EVENTS = [
   ...(["set", "del", "expire", "persist", "expired", "incrby", "incrbyfloat", "append", "setrange", "setbit"] as const),
   ...(["rename_from", "rename_to", "copy_to"] as const),
@@ -31,9 +28,7 @@ const KEY_EVENTS = [
   ...(["xgroup-destroy", "xgroup-createconsumer", "xgroup-delconsumer", "pfadd", "restore"] as const),
   // A change for which Redis has no event, such as that of XACK. Only tracking uses it.
   "changed" as const,
-  // These need Feature.fieldExpiry.
   ...(["hexpire", "hpersist", "hexpired"] as const),
-  // This needs Feature.cache.
   "evicted" as const,
 ];
 export type KeyEvent = (typeof KEY_EVENTS)[number];
@@ -62,8 +57,7 @@ export const IS_FURTHER = 32;
 
 /**
  * The cause of a version is the type of its command, or one of the first two. `withExpiry` is added if several commands
- * of a transaction have written the key, and one of them has set or removed its expiry. Older builds report all these
- * as `set` or `del`.
+ * of a transaction have written the key, and one of them has set or removed its expiry.
  */
 export const Cause = { move: 126, copyToBucket: 127, withExpiry: 128 } as const;
 

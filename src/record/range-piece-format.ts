@@ -12,21 +12,17 @@
  *       16      8  index of the last entry that the data contains, u64
  *       24      4  version count, u32
  *       28         the versions: bucket u32, stamp high u32, stamp low u32, origin u16, expiry u64 (0: never),
- *                  key and value, each after its length u32
+ *                  key and value, each after its length u32; kind u8 (version.ts)
  *
- * Format 2 is sent by a shard with histories or durable pins. It has the older versions and tombstones that these need,
- * and each version ends with a u8: 1 for a tombstone.
- *
- * Format 3 is a piece with the head of a collection. Each version ends with a u8: its kind (version.ts).
- *
- * Any thread.
+ * A shard with histories or durable pins also sends the older versions and tombstones that these need. Release 0.10.0
+ * also sends format 1, which has no kind, and format 2, in which that byte is 1 for a tombstone. Any thread.
  */
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { viewOf } from "../core/bytes/bytes.ts";
 import { crc32 } from "../core/bytes/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { isCollection, keyTypeOf, type VersionCursor, VersionKind } from "./version.ts";
+import { keyTypeOf, type VersionCursor, VersionKind } from "./version.ts";
 
 const MAGIC = 0x5050_5645;
 const VERSION = 3;
@@ -46,25 +42,18 @@ export interface RangePiece {
   readonly versions: readonly GivenVersion[];
 }
 
-export type PieceVersion = 1 | 2 | 3;
-
 /** Encodes one piece after the other. */
 export class RangePieceWriter {
   readonly #writer = new ByteWriter();
-  /** Whether the piece has a collection that its format cannot express. It has to be written again. */
-  isTooOld = false;
   #count = 0;
-  #version = 1;
 
-  begin(ordinal: number, index: number, version: PieceVersion = 1): void {
-    this.#version = version;
+  begin(ordinal: number, index: number): void {
     const writer = this.#writer;
     writer.reset();
     this.#count = 0;
-    this.isTooOld = false;
     writer.u32(MAGIC);
     writer.u32(0);
-    writer.u16(version);
+    writer.u16(VERSION);
     writer.u16(0);
     writer.u32(ordinal);
     writer.u64(index);
@@ -84,8 +73,7 @@ export class RangePieceWriter {
     writer.u64(expiryMs);
     writer.blob(key);
     writer.blob(value);
-    if (this.#version > 1) writer.u8(this.#version === 2 ? Number(kind === VersionKind.tombstone) : kind);
-    this.isTooOld ||= this.#version < 3 && isCollection(kind);
+    writer.u8(kind);
     this.#count += 1;
   }
 

@@ -44,7 +44,7 @@ export function arrayOf<Item>(item: Shape<Item>, lengthMax = Number.POSITIVE_INF
   };
 }
 
-/** A field that older builds do not write, with the value that it has for them. */
+/** A field that stored data may lack, with the value that it has then. */
 export function orElse<Value>(shape: Shape<Value>, absent: NoInfer<Value>): Shape<Value> {
   return (value) => (value === undefined ? absent : shape(value));
 }

@@ -51,7 +51,7 @@ const OperationCode = {
   persist: 10,
   check: 11,
   call: 12,
-  /** An `increment` with an expiry. It has its own code, because an older node would ignore a further field. */
+  /** An `increment` with an expiry. */
   incrementExpiring: 13,
 } as const;
 

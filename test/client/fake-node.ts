@@ -100,7 +100,14 @@ export class FakeNode {
     this.store = shared?.store ?? new Map();
     this.#outcomes = shared === null ? new Map() : shared.#outcomes;
     this.#sessions = shared === null ? new Set() : shared.#sessions;
-    this.topology = { version: 1, shardCount: 1, pointsPerShard: 64, members: [], leaders: [-1] };
+    this.topology = {
+      version: 1,
+      shardCount: 1,
+      pointsPerShard: 64,
+      members: [],
+      leaders: [-1],
+      ring: { epoch: 0, buckets: [] },
+    };
   }
 
   /** `shared`: another node of the same cluster, whose keys and sessions it has. */
@@ -183,7 +190,11 @@ export class FakeNode {
       case "listBuckets": {
         const name = request.type === "describeBucket" ? request.bucket : "b";
         const known = { name, id: 7, seed: 7, durability: "sync", keyCount: this.store.size };
-        connection.reply(id, { type: "buckets", buckets: [known] });
+        connection.reply(id, {
+          type: "buckets",
+          buckets: [known],
+          layouts: [{ width: this.topology.shardCount, slots: false }],
+        });
         return;
       }
       default:

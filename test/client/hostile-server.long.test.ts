@@ -26,7 +26,14 @@ const LIMITS = {
   requestsInflightMax: 9,
   operationsMax: 9,
 };
-const TOPOLOGY = { version: 1, shardCount: 1, pointsPerShard: 64, members: [], leaders: [-1] };
+const TOPOLOGY = {
+  version: 1,
+  shardCount: 1,
+  pointsPerShard: 64,
+  members: [],
+  leaders: [-1],
+  ring: { epoch: 0, buckets: [] },
+};
 
 function welcome(shardCount: number): BinaryReply {
   const topology = { ...TOPOLOGY, shardCount };

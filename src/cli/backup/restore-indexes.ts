@@ -12,8 +12,8 @@ import type { ClusterLink } from "../resp/cluster-link.ts";
 import type { Task } from "./run.ts";
 import { isAccepted, kindOfPresent } from "./saved-catalog.ts";
 
-/** An older server, a bucket that is spread now, and values that break a unique index. None goes away in a retry. */
-const LASTING: readonly ErrorCode[] = ["PROTOCOL", "INVALID_ARGUMENT", "DUPLICATE", "TOO_LARGE"];
+/** A bucket that is spread now, and values that break a unique index. Neither goes away in a retry. */
+const LASTING: readonly ErrorCode[] = ["INVALID_ARGUMENT", "DUPLICATE", "TOO_LARGE"];
 
 /** A spread bucket had one shard if it has a unique index. In a database with more, it gets the placement `single`. */
 export async function placedForIndexes(

@@ -67,10 +67,6 @@ export class RestorePoint {
     return [this.backup, ...this.#segments].findLast(({ clusters }) => clusters !== undefined)?.clusters ?? [];
   }
 
-  get hasCollections(): boolean {
-    return [this.backup, ...this.#segments].some(({ hasCollections }) => hasCollections);
-  }
-
   async catalog(): Promise<Row[]> {
     const rows = (await Array.fromAsync(this.writes(SYSTEM_BUCKET))).flat();
     return [...new Map(rows.map((row) => [text(row.key), row])).values()].filter(({ value }) => value !== null);

@@ -1,4 +1,4 @@
-/** `cluster wait`: ends when the next node may stop. It asks only what earlier releases answer too. */
+/** `cluster wait`: ends when the next node may stop. */
 import type { Target } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { showMs } from "../../core/text/quantities.ts";

@@ -4,7 +4,7 @@ import { PassThrough, Readable, type Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGzip, createZstdCompress } from "node:zlib";
 import { bytes } from "../../client/codec.ts";
-import type { CallResult, Entry } from "../../client/database.ts";
+import type { CallResult, Entry, Snapshot } from "../../client/database.ts";
 import type { Target } from "../../client/target.ts";
 import { bytesOfString, byteString, plainBytes, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -21,8 +21,7 @@ import { connectTo } from "../typed-client.ts";
 
 const WRITE_BYTES = 256 * 1024;
 const CALL_TIMEOUT_MS = 60_000;
-/** PROTOCOL comes from a build without snapshots. */
-const SNAPSHOT_REFUSALS = ["HISTORY_GONE", "DISKFULL", "PROTOCOL"];
+const SNAPSHOT_REFUSALS = ["HISTORY_GONE", "DISKFULL"];
 
 const ROW_OF = {
   jsonl: (entry: KeyEntry) => utf8(jsonRow(entry)),
@@ -71,7 +70,8 @@ async function exportBucket(options: ExportOptions, signal: AbortSignal): Promis
   const listed = options.snapshot ? await database.buckets.list({ signal }) : [];
   const isQuorum = listed.some(({ name, consistency }) => name === bucket && consistency === "quorum");
   await using snapshot = options.snapshot && !isQuorum ? await database.snapshot({ signal }) : null;
-  const source = (snapshot ?? database).bucket(bucket, { codec: bytes });
+  const reader: Pick<Snapshot, "bucket"> = snapshot ?? database;
+  const source = reader.bucket(bucket, { codec: bytes });
   const nowMs = (): number => snapshot?.time.getTime() ?? Date.now();
   const partitions = partial ? await reachablePartitions(options.targets, bucket) : null;
   const lostCount = PARTITION_COUNT - (partitions?.length ?? PARTITION_COUNT);

@@ -43,7 +43,7 @@ export class SettingsCatalog {
     }
   }
 
-  /** Needs the feature `clusterSettings`. After a success the changes are in `values`. */
+  /** After a success the changes are in `values`. */
   change(values: SettingChanges): Waiting {
     const changes = encodeSettings({ revision: 0, values });
     return awaitedOk((done) =>

@@ -30,8 +30,8 @@ export interface MoverState {
   readonly obstacle: string | null;
   /** 0 while it is unknown. */
   readonly keysPerSecond: number;
-  /** The time since the work has last advanced. Older builds do not report it. */
-  readonly idleMs?: number;
+  /** The time since the work has last advanced. */
+  readonly idleMs: number;
 }
 
 export class Mover {

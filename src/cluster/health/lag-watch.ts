@@ -42,8 +42,7 @@ export class LagWatch implements Subsystem {
     const { health, transport, groups } = this.#node;
     const report = health.reportOf(node);
     const { link, restarts } = groups.links.verdictOf(node);
-    // An older release reports only whether it has room for clients.
-    const isFull = report?.tightShards?.includes(shard) ?? report?.isWritable === false;
+    const isFull = report?.tightShards?.includes(shard) === true;
     return {
       link: link === "breaking" ? link : transport.connected(node) ? "up" : "down",
       restartCount: restarts?.count ?? 0,

@@ -4,7 +4,7 @@
  */
 import { NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
 import type { Handicap } from "../../core/reports/link-report.ts";
-import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
+import { DEFAULT_LEADER_PRIORITY } from "../../core/settings/setting-table.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import {
@@ -94,16 +94,16 @@ export class LeaderKeeper implements Subsystem {
     return members.list().flatMap(({ id: node }) => {
       const report = health.reportOf(node);
       if (report === null) return [];
-      const canVote = health.isThere(node) && report.isHung !== true;
+      const canVote = health.isThere(node) && !report.isHung;
       const isSound = report.isWritable && !report.isOnProbation && report.quarantined === 0;
       return {
         node,
         canVote,
         isWell: canVote && isSound && !report.isStopping,
-        ...linkCountsOf(report.impaired === undefined ? null : node, reports),
+        ...linkCountsOf(node, reports),
         isLate: this.#latePeriods.has(node),
         hasJustRestarted: this.#links.hasJustRestarted(node),
-        priority: leaderPriorityOf(report),
+        priority: report.leaderPriority,
         leading: report.leads.length,
         cloggedPeers: report.clogged ?? [],
         hasWideLink: this.#widths.isWider(node) && !this.#links.wasClogged(node),
@@ -116,7 +116,7 @@ export class LeaderKeeper implements Subsystem {
     return {
       cutCount: this.#links.cutCount,
       ...linkCountsOf(identity.nodeId, this.#linkReports),
-      priority: leaderPriorityOf(settings),
+      priority: settings.leaderPriority ?? DEFAULT_LEADER_PRIORITY,
     };
   }
 
@@ -186,14 +186,10 @@ export class LeaderKeeper implements Subsystem {
 
 type LinkReports = readonly (readonly [reporter: NodeId, LinkReport])[];
 
-/**
- * `node` is null for a member of a release that reports no links. It ignores them too, so it would pass a shard on to a
- * node that must give it up. Every bad link of the cluster therefore counts against it.
- */
-function linkCountsOf(node: NodeId | null, reports: LinkReports): LinkCounts {
+function linkCountsOf(node: NodeId, reports: LinkReports): LinkCounts {
   const count = (state: keyof LinkReport): number => {
     const otherEnds = reports.flatMap(([reporter, { [state]: peers = [] }]) => {
-      if (node === null || reporter === node) return peers;
+      if (reporter === node) return peers;
       return peers.includes(node) ? reporter : [];
     });
     return new Set(otherEnds).size;

@@ -29,8 +29,8 @@ const count = whole();
 const authorityId = textOf(1, AUTHORITY_ID_LENGTH_MAX);
 const nodeIds = arrayOf(whole(1, NODE_ID_MAX));
 
-/** A shard that a node leads, and the members of its group. Older builds do not report the commit index. */
-const LED_SHARD = mapOf({ shard: count, term: count, voters: nodeIds, learners: nodeIds }, { commitIndex: count });
+/** A shard that a node leads, and the members of its group. */
+const LED_SHARD = mapOf({ shard: count, term: count, voters: nodeIds, learners: nodeIds, commitIndex: count });
 
 /** See `ShardLag`. */
 const SHARD_LAG = mapOf(
@@ -54,34 +54,16 @@ const REPORT = mapOf(
     /** Files known to be damaged. */
     quarantined: count,
     isWritable: anyBoolean,
-  },
-  // Reports of older builds lack these.
-  {
     /** Its address for clients; empty if other machines cannot use it. */
     clientAddress: textOf(0, ADDRESS_LENGTH_MAX),
     /** The port for clients, also if it is open on all interfaces; 0 until it is open. */
     clientPort: count,
-    /** The same two for its port for Redis Cluster; absent if it has none. */
-    redisClusterAddress: textOf(0, ADDRESS_LENGTH_MAX),
-    redisClusterPort: count,
     /** The first version of the users at which this node requires a login; 0 if it knows of none. */
     loginFrom: count,
-    /** The newest record of the master that it knows, once that is no older than a peer's (master-name.ts). */
-    master: mapOf({ epoch: whole(1), node: whole(1, NODE_ID_MAX) }),
-    /** It has answered its last clients, and hands over its shards. */
-    isStopping: anyBoolean,
     /** Its disk hangs, or has not been prompt since a hand-over (link/own-disk.ts). */
     isHung: anyBoolean,
     isOnProbation: anyBoolean,
-    /** The shards whose disk is too full even for the entries of a leader. Absent while it is writable. */
-    tightShards: arrayOf(count),
-    /** The members whose links are in these states (peers/link-watch.ts). `clogged` is absent if it is empty. */
-    doubted: nodeIds,
-    impaired: nodeIds,
-    clogged: nodeIds,
     leaderPriority: count,
-    /** See `AuthorityIds` in env/credentials.ts; absent without TLS. */
-    authorityIds: mapOf({ needed: authorityId, trusted: arrayOf(authorityId) }),
     /** The versions of the users and of the cluster's settings that it knows (catalog-relay.ts). */
     usersVersion: count,
     settingsRevision: count,
@@ -92,6 +74,23 @@ const REPORT = mapOf(
     stampMs: count,
     /** Nodes whose wall clock is certainly ahead: their last report arrived before the time that it contains. */
     nodesAhead: nodeIds,
+  },
+  {
+    /** The address and the port for Redis Cluster; absent if it has none. */
+    redisClusterAddress: textOf(0, ADDRESS_LENGTH_MAX),
+    redisClusterPort: count,
+    /** The newest record of the master that it knows, once that is no older than a peer's (master-name.ts). */
+    master: mapOf({ epoch: whole(1), node: whole(1, NODE_ID_MAX) }),
+    /** It has answered its last clients, and hands over its shards. */
+    isStopping: anyBoolean,
+    /** The shards whose disk is too full even for the entries of a leader. Absent while it is writable. */
+    tightShards: arrayOf(count),
+    /** The members whose links are in these states (peers/link-watch.ts). `clogged` is absent if it is empty. */
+    doubted: nodeIds,
+    impaired: nodeIds,
+    clogged: nodeIds,
+    /** See `AuthorityIds` in env/credentials.ts; absent without TLS. */
+    authorityIds: mapOf({ needed: authorityId, trusted: arrayOf(authorityId) }),
     /** The roots of some buckets with integrity (compare/root-watch.ts). */
     roots: bytesOf(0, ROOTS_BYTES_MAX),
     /** The replicas in which it has found differences that are not repaired yet. */

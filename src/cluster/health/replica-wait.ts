@@ -60,7 +60,6 @@ export class ReplicaWait {
     const leaders = [...new Set(lanes.map(({ leader }) => leader))].filter((leader) => leader !== NO_NODE);
     const ask = (leader: NodeId, done: (shards: readonly Stored[]) => void): void => {
       if (leader === identity.nodeId) return done(this.#ledShards());
-      // A leader of an older release answers nil.
       const waitMs = Math.min(leftMs, questions.answerMsMax);
       questions.ask(leader, TOPIC, null, ({ report }) => done((report as Stored[] | null) ?? []), waitMs);
     };

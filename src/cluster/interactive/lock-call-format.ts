@@ -9,7 +9,7 @@
  * The name of a lock has a character for each byte of a key:
  *
  *   bucket id:hash:key    a key. Only a long key has a hash, and is cut.
- *   bucket id:<high:low   Feature.rangeLocks: the keys from `low` on and below `high`, which is hex. Empty: no bound.
+ *   bucket id:<high:low   the keys from `low` on and below `high`, which is hex. Empty: no bound.
  *
  * Any thread.
  */

@@ -19,8 +19,7 @@ const BUCKETS_MAX = 16;
 
 type Questions = Pick<NodeQuestions, "serve" | "askAll">;
 
-/** The id is absent in the answers of older builds. */
-type Summary = TallySummary & { readonly bucketId?: number };
+type Summary = TallySummary & { readonly bucketId: number };
 
 interface Watch {
   /** The id that the name had when the counting began. The keys of a dropped or emptied bucket are not reported. */
@@ -62,7 +61,7 @@ export class KeyUse {
       run(this.#questions.askAll<Summary[]>(TOPIC, bucket), ({ nodes }) => {
         const missingNodes = nodes.filter(({ report }) => report === null).map(({ name }) => name);
         const id = this.#idOf(bucket);
-        const summaries = nodes.flatMap(({ report }) => report ?? []).filter(({ bucketId = id }) => bucketId === id);
+        const summaries = nodes.flatMap(({ report }) => report ?? []).filter(({ bucketId }) => bucketId === id);
         resolve({ bucket, ...mergeTallies(summaries), missingNodes });
       }),
     );

@@ -5,17 +5,14 @@
  *
  *   offset  bytes
  *        0      4  magic "EVPN"
- *        4      4  format version, u32: 3 once the cluster has agreed on a feature, because its logs may then contain
- *                  what builds of version 2 cannot read; 4 once shards have been added; otherwise 2
+ *        4      4  format version, u32. Versions 2 and 3 have the same body
  *        8      4  CRC-32 of the body
  *       12      4  body bytes, u32
  *       16         MessagePack map: the fields of NodeIdentity
  *
  * Version 1 can still be read. Its `members` is an array of maps of id, name and incarnation, the initial members, and
- * it has no `nodeId`, `founders` and `heard`. `features`, `isFounded`, `branch`, `pointsPerShard` and `formerAddresses`
- * may be absent: older builds ignore them and drop them when they write. A directory without `isFounded` has taken part
- * in its cluster. `hasSingleDatabases` may be absent too. If it is true, the feature `placement` is agreed, so older
- * builds refuse the file.
+ * it has no `nodeId`, `founders` and `heard`. `features`, `isFounded`, `branch`, `pointsPerShard`, `formerAddresses`
+ * and `hasSingleDatabases` may be absent in any version. A directory without `isFounded` has taken part in its cluster.
  */
 import { decode, encode } from "@msgpack/msgpack";
 import { equalBytes, utf8, viewOf } from "../../core/bytes/bytes.ts";
@@ -42,10 +39,6 @@ import { SHARDS_MAX } from "../../core/ids.ts";
 export const IDENTITY_FILE = "node.meta";
 const MAGIC = 0x4e505645;
 const VERSION = 4;
-/** The version that builds without added shards read and write. */
-const FIXED_SHARDS_VERSION = 3;
-/** The version that builds without features read and write. */
-const PLAIN_VERSION = 2;
 /** The points per shard of all clusters that were created before the number was stored. */
 export const FIRST_POINTS_PER_SHARD = 64;
 const HEADER_BYTES = 16;
@@ -93,7 +86,7 @@ const IDENTITY = mapOf(
     isFounded: orElse(anyBoolean, true),
   },
   {
-    /** The name in `clusterId`, for messages only. Absent in a node that has joined, and older builds drop it. */
+    /** The name in `clusterId`, for messages only. Absent in a node that has joined, and in old directories. */
     clusterName: anyText,
     /** Ids of the quorum buckets in which the local shard has lost data. Absent until that shard has been created. */
     lackingBuckets: arrayOf(whole(1)),
@@ -112,16 +105,11 @@ export function encodeIdentity(identity: NodeIdentity): Uint8Array {
   const file = new Uint8Array(HEADER_BYTES + body.length);
   const view = viewOf(file);
   view.setUint32(0, MAGIC, true);
-  view.setUint32(4, versionOf(identity), true);
+  view.setUint32(4, VERSION, true);
   view.setUint32(8, crc32(body), true);
   view.setUint32(12, body.length, true);
   file.set(body, HEADER_BYTES);
   return file;
-}
-
-function versionOf({ members, features }: NodeIdentity): number {
-  if (members.shards !== undefined) return VERSION;
-  return features.agreed.length > 0 ? FIXED_SHARDS_VERSION : PLAIN_VERSION;
 }
 
 export function decodeIdentity(file: Uint8Array, path: string): NodeIdentity {

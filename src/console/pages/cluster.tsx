@@ -54,13 +54,13 @@ function nodeCell({ name, rack, address }: NodeRow): VNode {
 type MemoryRow = readonly [title: string, cell: (node: NodeFigures) => string];
 
 const MEMORY_ROWS: readonly MemoryRow[] = [
-  ["Planned", ({ memoryUse }) => showBytes(memoryUse?.plannedBytes || null)],
-  ["In use, without files", ({ memoryUse }) => showBytes(memoryUse?.anonymousBytes ?? null)],
+  ["Planned", ({ memoryUse }) => showBytes(memoryUse.plannedBytes || null)],
+  ["In use, without files", ({ memoryUse }) => showBytes(memoryUse.anonymousBytes)],
   ...Object.entries(MEMORY_PARTS).map(
-    ([part, title]): MemoryRow => [title, ({ memoryBytes }) => showBytes(memoryBytes[part as MemoryPurpose] ?? null)],
+    ([part, title]): MemoryRow => [title, ({ memoryBytes }) => showBytes(memoryBytes[part as MemoryPurpose])],
   ),
-  ["Pool for replies", ({ memoryUse }) => showBytes(memoryUse?.poolBytes ?? null)],
-  ["Waiting for the pool", ({ memoryUse }) => showCount(memoryUse?.poolWaitingCount ?? null, "reader")],
+  ["Pool for replies", ({ memoryUse }) => showBytes(memoryUse.poolBytes)],
+  ["Waiting for the pool", ({ memoryUse }) => showCount(memoryUse.poolWaitingCount, "reader")],
 ];
 
 export function ClusterPage({ live }: PageProps): VNode {

@@ -71,7 +71,7 @@ export class CatchUp {
 function* absences({ nodes }: Figures): Iterable<string> {
   for (const { name, report, problem } of nodes) {
     if (report === null) {
-      yield problem === "outdated" ? `${name} is starting, or is too old to report its state.` : silence(name);
+      yield problem === "outdated" ? `${name} is starting.` : silence(name);
       continue;
     }
     const unfit = unfitDisk(report);
@@ -99,7 +99,7 @@ function unserved(shards: readonly ShardRow[]): readonly string[] {
 /** A member is up if it answers, or if a member that answers hears it. Its connections can outlast its machine. */
 function isUp(figures: Figures, name: string): boolean {
   const views = viewsOf(figures, name);
-  return figuresOf(figures, name) !== null || views.some(({ connected, isHeard }) => connected && isHeard !== false);
+  return figuresOf(figures, name) !== null || views.some(({ connected, isHeard }) => connected && isHeard);
 }
 
 function areAllUp(figures: Figures): boolean {
@@ -155,7 +155,6 @@ function* replicasBehind(
     return own.leader !== leader || own.appliedIndex < (goals[shard] ?? Number.POSITIVE_INFINITY);
   };
   const behind = shards.filter(isBehind).map(({ shard }) => shard);
-  // Leaders of earlier releases do not judge the progress of a member.
   const judged = laggingIn(figures).find((lag) => lag.name === name)?.message;
   if (behind.length > 0) yield judged ?? `${name} has not caught up in ${showShards(behind)}.`;
   yield* changing(shards.filter((row) => lacksVote(figures, row, name)));
@@ -175,7 +174,7 @@ function* ownerBehind(figures: Figures, name: string, namesBuckets: boolean): It
   // The rest needs sweeps that miss no member.
   if (!areAllUp(figures)) return;
   const isStaying = figures.nodes.some((one) => one.name === name && one.state !== "leaving");
-  if (isStaying && (own === undefined || own.layout.awaitsKeys === true)) yield KEYS_MOVE;
+  if (isStaying && (own === undefined || own.layout.awaitsKeys)) yield KEYS_MOVE;
   const lacking = own?.damage.lacking ?? [];
   if (lacking.length > 0)
     yield `${name} is refilling ${namesBuckets ? `these quorum buckets: ${lacking.join(", ")}` : "quorum buckets"}.`;

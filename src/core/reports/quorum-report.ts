@@ -75,8 +75,8 @@ export interface QuorumStatus extends QuorumFigures {
     readonly phase: "moving" | "cleaning" | "settled";
     readonly hosts: readonly string[];
     readonly holders: readonly string[];
-    /** Whether this node is not among the hosts that are known to have their keys. Earlier releases omit it. */
-    readonly awaitsKeys?: boolean;
+    /** Whether this node is not among the hosts that are known to have their keys. */
+    readonly awaitsKeys: boolean;
   };
   readonly buckets: readonly { readonly name: string; readonly replicas: number }[];
   /** For each number of replicas that a bucket has: the owners of each partition, as places in `hosts`. */

@@ -13,16 +13,15 @@ type FileSums = Omit<SnapshotFile, "name">;
 export class FileChecksum implements ReadableFile {
   readonly path: string;
   readonly #file: ReadableFile;
-  readonly #hash: Bun.CryptoHasher | null;
+  readonly #hash = new Bun.CryptoHasher("sha256");
   readonly #gapBytesMax: number;
   #byteCount = 0;
   #checksum = 0;
 
   /** The reader may skip up to `gapBytesMax` bytes of padding at a time. The caller owns the file. */
-  constructor(file: ReadableFile, hasDigest: boolean, gapBytesMax = 0) {
+  constructor(file: ReadableFile, gapBytesMax = 0) {
     this.path = file.path;
     this.#file = file;
-    this.#hash = hasDigest ? new Bun.CryptoHasher("sha256") : null;
     this.#gapBytesMax = gapBytesMax;
   }
 
@@ -37,7 +36,7 @@ export class FileChecksum implements ReadableFile {
     if (position > this.#byteCount || position + count <= this.#byteCount) return count;
     const fresh = into.subarray(this.#byteCount - position, count);
     this.#checksum = crc32(fresh, this.#checksum);
-    this.#hash?.update(fresh);
+    this.#hash.update(fresh);
     this.#byteCount += fresh.length;
     return count;
   }
@@ -50,7 +49,7 @@ export class FileChecksum implements ReadableFile {
       count = this.read(piece, this.#byteCount);
       yield count;
     }
-    const sums = { byteCount: this.#byteCount, checksum: this.#checksum };
-    return this.#hash === null ? sums : { ...sums, digest: this.#hash.digest("hex").slice(0, 2 * DIGEST_BYTES) };
+    const digest = this.#hash.digest("hex").slice(0, 2 * DIGEST_BYTES);
+    return { byteCount: this.#byteCount, checksum: this.#checksum, digest };
   }
 }

@@ -6,7 +6,7 @@
  *   offset  bytes
  *        0      4  magic "EVPD"
  *        4      4  CRC-32 of everything behind it
- *        8      2  format version, u16: 1, or 2 with digests
+ *        8      2  format version, u16: 2; version 1 has no digests
  *       10      2  shard, u16
  *       12      4  file count, u32
  *       16     16  cluster id
@@ -50,8 +50,8 @@ export interface SnapshotFile {
   readonly byteCount: number;
   /** CRC-32 of the whole file. */
   readonly checksum: number;
-  /** In hexadecimal. All files of a snapshot have one, or none has. */
-  readonly digest?: string;
+  /** In hexadecimal. Empty in version 1. */
+  readonly digest: string;
 }
 
 export interface SnapshotDescription extends TreeIdentity {
@@ -63,7 +63,7 @@ export function encodeSnapshotDescription({ shard, clusterId, position, files }:
   const writer = new ByteWriter();
   writer.u32(MAGIC);
   writer.u32(0);
-  writer.u16(files[0]?.digest === undefined ? Version.plain : Version.withDigests);
+  writer.u16(Version.withDigests);
   writer.u16(shard);
   writer.u32(files.length);
   writer.raw(clusterId);
@@ -74,7 +74,7 @@ export function encodeSnapshotDescription({ shard, clusterId, position, files }:
   writer.u64(position.sequence);
   writer.u64(position.configuration.index);
   writer.blob(position.configuration.body);
-  for (const { name, byteCount, checksum, digest = "" } of files) {
+  for (const { name, byteCount, checksum, digest } of files) {
     writer.text(name);
     writer.u64(byteCount);
     writer.u32(checksum);
@@ -133,5 +133,5 @@ function readFile(reader: ByteReader, version: number): SnapshotFile {
   const name = reader.text();
   if (!FILE_NAME.test(name)) throw reader.invalid("a file of no name that a snapshot has");
   const file = { name, byteCount: reader.u64(), checksum: reader.u32() };
-  return version === Version.plain ? file : { ...file, digest: reader.raw(DIGEST_BYTES).toHex() };
+  return { ...file, digest: version === Version.plain ? "" : reader.raw(DIGEST_BYTES).toHex() };
 }

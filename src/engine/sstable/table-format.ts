@@ -48,8 +48,7 @@
  *            116   8   magic "EDB.end\x01"
  *            124   4   CRC-32 of the footer from the smallest key to here
  *
- * Version 1 has uncompressed blocks and no prefix filter. A table without compression and prefixes is written in
- * version 1, so that earlier releases can read it.
+ * Version 1 has uncompressed blocks and no prefix filter. So has version 3. Their blocks are read in place.
  *
  * The header region comes first, so that opening a table reads only this region and the footer. Its content is complete
  * only at the end. So a writer keeps the blocks of a table in memory (TreeOptions.tableBytesMax limits them) and then
@@ -71,9 +70,9 @@ import type { TreeIdentity } from "../tree-options.ts";
 
 export type TableVersion = 1 | 2 | 3 | 4;
 
-/** Versions 3 and 4 are 1 and 2 with the kinds of collections, which earlier releases would take for strings. */
-export function tableVersion(isPlain: boolean, hasCollections: boolean): TableVersion {
-  return ((isPlain ? 1 : 2) + (hasCollections ? 2 : 0)) as TableVersion;
+/** Versions 1 and 2 are 3 and 4 without collections. They are read alike, and no longer written. */
+export function tableVersion(isPlain: boolean): TableVersion {
+  return isPlain ? 3 : 4;
 }
 
 export function isPlainVersion(version: TableVersion): boolean {

@@ -10,7 +10,7 @@ import { type FileNumber, type ValueFileId, SESSION_BUCKET, SYSTEM_BUCKET } from
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { compareStamps, MAX_STAMP, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";
-import { isCollection, VersionKind } from "../../record/version.ts";
+import { VersionKind } from "../../record/version.ts";
 import { BlockBuilder, BUCKET_BYTES, tableKeyBucket } from "./block-format.ts";
 import { bloomAdd, bloomLines, bloomProbes } from "./bloom.ts";
 import type { TableRecord } from "../manifest-format.ts";
@@ -80,7 +80,6 @@ export class TableWriter {
   /** The bucket of the last key; −1 before the first. */
   #bucket = -1;
   #tombstoneCount = 0;
-  #hasCollections = false;
   /** Bytes to which the table points in each value file. */
   readonly #references = new Map<ValueFileId, number>();
   readonly #pointer = new ValuePointer();
@@ -133,7 +132,6 @@ export class TableWriter {
     this.#block.add(this.#key, kind, stampHigh, stampLow, origin, expiryMs, value);
     this.entryCount += 1;
     if (kind === VersionKind.tombstone) this.#tombstoneCount += 1;
-    if (isCollection(kind)) this.#hasCollections = true;
     if (kind === VersionKind.pointer) this.#noteReference(value);
     if (compareStamps(stampHigh, stampLow, this.#minStamp.high, this.#minStamp.low) < 0)
       this.#minStamp = { high: stampHigh, low: stampLow };
@@ -146,7 +144,7 @@ export class TableWriter {
     assert(this.entryCount > 0 && this.#file === null, "a table is sealed once and is not empty");
     this.#endBlock();
     this.#blockOffsets.push(this.blocksBytes);
-    const version = tableVersion(this.#packer === null, this.#hasCollections);
+    const version = tableVersion(this.#packer === null);
     const header = encodeTableHeader(version, this.number, this.#filters(), this.#blockOffsets, this.#anchors);
     const footer = encodeTableFooter(
       {

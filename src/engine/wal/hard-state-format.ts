@@ -16,7 +16,7 @@
  *       64     64  close record: the fields of CLOSE_FIELDS, u64 each; zeros unless a clean close saved this state
  *      128         zeros to 4096
  *
- * Version 1 can still be read. It has zeros at 56. Earlier releases ignore the close record, and save zeros there.
+ * Version 1 can still be read. It has zeros at 56. Files of earlier releases have zeros in the close record.
  */
 import { equalBytes, getU64, setU64, viewOf } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";

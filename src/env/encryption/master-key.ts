@@ -46,17 +46,12 @@ export function loadKey({ file, command, directory, checkedBy = "" }: KeySource)
 /** Accepts 32 bytes, or their text in hexadecimal digits or base64. `origin` is the subject of the error. */
 export function parseKey(given: unknown, origin: string): Uint8Array {
   if (given instanceof Uint8Array && given.length === MASTER_KEY_BYTES) return Uint8Array.from(given);
-  const written = (given instanceof Uint8Array ? asciiOf(given) : typeof given === "string" ? given : "").trim();
+  const written = (given instanceof Uint8Array ? text(given) : typeof given === "string" ? given : "").trim();
   if (HEX_KEY.test(written)) return Uint8Array.fromHex(written);
   if (BASE64_KEY.test(written)) return Uint8Array.fromBase64(written);
   throw refusal(
-    `${origin} is not a key: it must be 64 hexadecimal digits, as keygen prints them, or 32 bytes in base64`,
+    `${origin} is not a key: it must be 64 hexadecimal digits, as keygen prints them, or 32 bytes in base64, in UTF-8`,
   );
-}
-
-/** Drops the zero bytes and the byte order mark of UTF-16, in which Windows PowerShell saves redirected output. */
-function asciiOf(bytes: Uint8Array): string {
-  return text(bytes.filter((byte) => byte > 0 && byte < 0xfe));
 }
 
 /** The file may be a pipe or a device, so its length is not asked for. */
@@ -68,7 +63,7 @@ function readKeyFile(path: string): string {
     fd = openSync(path, "r");
     for (let count = 1; count > 0 && length < bytes.length; length += count)
       count = readSync(fd, bytes, length, bytes.length - length, null);
-    return asciiOf(bytes.subarray(0, length));
+    return text(bytes.subarray(0, length));
   } catch (cause) {
     if (/[0-9a-f]{60}/i.test(path) || BASE64_KEY.test(path.slice(-44)))
       throw refusal("the key file cannot be read, and its name looks like a key: give the name of a file with the key");

@@ -7,8 +7,8 @@
  *                        changes, are complete
  *
  * `more` is a MessagePack map of the other settings that are copied to shards and set. It has no bytes if there are
- * none, so builds without those settings can read the rest. In the command it also has the definitions of indexes,
- * which the shard stores apart (indexing/upkeep-format.ts). Any thread.
+ * none. In the command it also has the definitions of indexes, which
+ * the shard stores apart (indexing/upkeep-format.ts). Any thread.
  */
 import { encode } from "@msgpack/msgpack";
 import { type BucketSettings, isSet, settingsWhere } from "../../core/bucket-settings.ts";

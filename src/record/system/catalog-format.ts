@@ -49,7 +49,7 @@ export interface Profile extends Partial<BucketSettings> {
   readonly isHidden?: boolean;
   /** Only in a change, and not stored: the result is CONFLICT unless the bucket has this id. */
   readonly ifId?: number;
-  /** Like `ifId`, for the revision of the entry. Builds without indexes would store it instead. */
+  /** Like `ifId`, for the revision of the entry. */
   readonly ifRevision?: number;
   /** For each limit that a tenant has set, the operator's limit that it has replaced; 0 if there was none. */
   readonly operatorLimits?: Partial<BucketSettings>;

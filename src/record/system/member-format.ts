@@ -144,7 +144,7 @@ export function decodeMemberList(bytes: Uint8Array): MemberList {
   return memberListOf(decodeMap(bytes)) ?? refuse("a list of members that is none");
 }
 
-/** Uses the short form if it can, because older releases read no other. */
+/** The short form has no count of replicas. Replicas compare these bytes, so a census has only one form. */
 export function encodeCensus({ version, nextId, stayingCount, replicationFactor = 0 }: Census): Uint8Array {
   const bytes = new Uint8Array(replicationFactor === 0 ? CENSUS_BYTES : LONG_CENSUS_BYTES);
   const view = viewOf(bytes);

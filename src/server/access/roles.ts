@@ -14,7 +14,7 @@ export const BUILT_IN_ROLES: ReadonlyMap<string, readonly Grant[]> = new Map([
 
 /**
  * Grants nothing. Users created by ACL SETUSER have it, if only this machine can reach the node. While every user has
- * it, `default` stays open there. Builds without this rule do not know the role and require a login.
+ * it, `default` stays open there.
  */
 export const LEAVES_DEFAULT_OPEN = "leaves-default-open";
 

@@ -74,8 +74,7 @@ export class ScanCursors {
     if (cursor >= 2 * HASH_MODE) return { order: "hashes", shard: first, from: 0 };
     const shard = Math.floor(cursor / SHARD_UNIT) % SHARD_RANGE;
     const moves = Math.floor(cursor / (cursor >= HASH_MODE ? HASH_RANGE : CHECK_RANGE)) % MOVES_RANGE;
-    // Older builds, beside which no bucket moves, have a longer check in the place of `moves`.
-    const hasMoved = moveCount > 0 && moves !== moveCount % MOVES_RANGE;
+    const hasMoved = moves !== moveCount % MOVES_RANGE;
     if (hasMoved || shard < first || shard >= first + width) return { order: "keys", shard: first, after: null };
     if (cursor >= HASH_MODE) return { order: "hashes", shard, from: cursor % HASH_RANGE };
     const check = cursor % CHECK_RANGE;

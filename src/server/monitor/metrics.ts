@@ -43,8 +43,8 @@ const OF_PROCESS: readonly Metric<NodeFigures>[] = [
 // biome-ignore format: one line for each metric
 const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["build_info", "The release.", (n) => [[{ version: n.version, bun: n.bunVersion }, 1]]],
-  ["mapped_files", "Tables and value files that are mapped into memory.", (n) => n.mappedFiles ?? null],
-  ["mapped_files_max", "Limit of mapped files: three quarters of vm.max_map_count.", (n) => n.mappedFilesMax ?? null],
+  ["mapped_files", "Tables and value files that are mapped into memory.", (n) => n.mappedFiles],
+  ["mapped_files_max", "Limit of mapped files: three quarters of vm.max_map_count.", (n) => n.mappedFilesMax],
   ["operations_total", "Answered operations.", (n) => n.operations.map(({ latencies, ...labels }) => [labels, latencies.count])],
   ["operation_duration_seconds", "Time from request to reply.", (n) => n.operations.map(({ latencies, ...labels }) => [labels, latencies])],
   ["errors_total", "Error replies.", (n) => by("code", { TRYAGAIN: 0, UNKNOWN: 0, ...n.errors })],
@@ -79,8 +79,8 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["cache_waits_total", "Rounds of eviction for which writes have waited.", (n) => n.figures["cache_waits"]],
   ["pages_collected_total", "Pages of deleted or trimmed collections that this node has freed as a leader.", (n) => n.figures["pages_collected"]],
   ["page_collector_passes_total", "Searches of a whole shard for pages of deleted or trimmed collections.", (n) => n.figures["page_collector_passes"]],
-  ["keys", "Estimated keys of a bucket in the whole cluster.", (n) => n.keys?.map(({ bucket, keys }) => [{ bucket }, keys])],
-  ["keys_expiring", "Estimated keys of a bucket that have an expiry.", (n) => n.keys?.map(({ bucket, expiring }) => [{ bucket }, expiring])],
+  ["keys", "Estimated keys of a bucket in the whole cluster.", (n) => n.keys.map(({ bucket, keys }) => [{ bucket }, keys])],
+  ["keys_expiring", "Estimated keys of a bucket that have an expiry.", (n) => n.keys.map(({ bucket, expiring }) => [{ bucket }, expiring])],
   ["turns_total", "Rounds of the main thread.", (n) => n.figures["turns"]],
   ["connections", "Open connections of clients.", ({ connections: c }) => by("protocol", { resp: c.open - c.binary, binary: c.binary, http: c.http })],
   ["blocked_clients", "Clients that wait in a blocking command.", (n) => n.figures["blocked_commands"]],
@@ -91,11 +91,11 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["logins_refused_total", "Failed logins.", (n) => n.connections.refusedLogins],
   ["client_bytes_total", "Traffic of clients.", ({ connections: c }) => by("direction", { in: c.receivedBytes, out: c.sentBytes })],
   ["memory_bytes", "Memory by purpose.", (n) => by("purpose", n.memoryBytes)],
-  ["memory_anonymous_bytes", "Resident memory without files.", (n) => n.memoryUse?.anonymousBytes],
-  ["memory_planned_bytes", "The memory that the node plans for; 0 without a plan.", (n) => n.memoryUse?.plannedBytes],
-  ["pool_bytes", "Capacity of the pool for replies.", (n) => n.memoryUse?.poolBytes],
-  ["pool_granted_bytes", "Part of the pool that is in use.", (n) => n.memoryUse?.poolGrantedBytes],
-  ["pool_waiting_readers", "Readers that wait for room in the pool.", (n) => n.memoryUse?.poolWaitingCount],
+  ["memory_anonymous_bytes", "Resident memory without files.", (n) => n.memoryUse.anonymousBytes],
+  ["memory_planned_bytes", "The memory that the node plans for; 0 without a plan.", (n) => n.memoryUse.plannedBytes],
+  ["pool_bytes", "Capacity of the pool for replies.", (n) => n.memoryUse.poolBytes],
+  ["pool_granted_bytes", "Part of the pool that is in use.", (n) => n.memoryUse.poolGrantedBytes],
+  ["pool_waiting_readers", "Readers that wait for room in the pool.", (n) => n.memoryUse.poolWaitingCount],
   ["disk_free_bytes", "Free space of the file system with the data.", (n) => n.disk?.freeBytes],
   ["disk_size_bytes", "Size of the file system with the data.", (n) => n.disk?.totalBytes],
   ["peer_connected", "1 if the member is connected to this node.", (n) => n.peers.map(({ name, connected }) => [{ peer: name }, Number(connected)])],
@@ -131,7 +131,7 @@ const OF_SHARD: readonly Metric<ShardFigures>[] = [
   ["graph_vectors", "Vectors in the graphs of vector indexes.", (s) => s.storage.vectorCount],
   ["graph_backlog_vectors", "Vectors that are not linked yet, and that every search compares.", (s) => s.storage.vectorBacklog],
   ["graphs_full", "Vector fields that do not fit into vectorBytes.", (s) => s.storage.vectorGraphsFull],
-  ["differing_replicas", "Replicas that differ from others and are not repaired.", (s) => s.differing?.length],
+  ["differing_replicas", "Replicas that differ from others and are not repaired.", (s) => s.differing.length],
 ];
 
 // biome-ignore format: one line for each metric
@@ -266,7 +266,7 @@ export function visibleFigures(figures: NodeFigures, principal: Principal): Node
     const latencies = addLatencies(merged.get(name)?.latencies ?? NO_LATENCIES, series.latencies);
     merged.set(name, { ...series, bucket, latencies });
   }
-  const keys = figures.keys?.filter(({ bucket }) => principal.may(Right.read, bucket, null)) ?? [];
+  const keys = figures.keys.filter(({ bucket }) => principal.may(Right.read, bucket, null));
   const unconfirmedDrops = figures.unconfirmedDrops?.filter(({ bucket }) => principal.sees(bucket));
   const places = figures.places?.filter(({ bucket }) => principal.sees(bucket));
   const optional = { ...(unconfirmedDrops && { unconfirmedDrops }), ...(places && { places }) };

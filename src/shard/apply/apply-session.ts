@@ -6,7 +6,7 @@
  * attempt. A retry gets the first result. FENCED is not kept, because the command is sent again with the new id.
  *
  * The command that opens a session says which limit applies, and the stored session says whether its expiries are
- * rounded. So a log is applied alike before and after the members have agreed on Feature.manySessions.
+ * rounded. So an old log keeps its outcomes.
  *
  * Sessions are ordinary versions in a hidden bucket. Shard thread.
  */

@@ -234,7 +234,7 @@ export class Installer {
     const opened = caughtDamage(() => this.#home.disk.open(this.#pathOf(file), "read"));
     if (opened instanceof EnvelopeError) return false;
     try {
-      return isSameFile(yield* new FileChecksum(opened, file.digest !== undefined).finish(this.#home.stepBytes), file);
+      return isSameFile(yield* new FileChecksum(opened).finish(this.#home.stepBytes), file);
     } catch (cause) {
       if (!(cause instanceof EnvelopeError) || cause instanceof Shortage) throw cause;
       return false;
@@ -388,7 +388,7 @@ export class Installer {
     const { disk, clearing, log, identity } = this.#home;
     const former = this.#incoming;
     this.abandon();
-    const whole = former?.files.filter((file) => file.digest !== undefined && file.heldBytes === file.byteCount);
+    const whole = former?.files.filter((file) => file.heldBytes === file.byteCount);
     const received = new Map(whole?.map((file) => [file.name, file]));
     const wanted = description.files.map((file) => {
       const known = received.get(file.name);

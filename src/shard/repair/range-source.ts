@@ -111,7 +111,7 @@ export class RangeSources {
     source.usedMs = this.#clock.monotonicMs();
     store.readPoints.check(source.point.stamp, store.lastStamp);
     if (quarantine.concerns(source.ranges)) throw new EnvelopeError("CORRUPTION", "damage was found in these ranges");
-    source.piece ??= this.#piece(store, source, source.from, false);
+    source.piece ??= this.#piece(store, source, source.from);
     return source.piece;
   }
 
@@ -130,11 +130,10 @@ export class RangeSources {
     for (const [id, { usedMs }] of this.#sources) if (usedMs < before) this.close(id);
   }
 
-  /** A member without collections may run an earlier release, so format 3 is used only where it is needed. */
-  #piece(store: VersionStore, source: Source, from: Place, withKinds: boolean): Uint8Array {
+  #piece(store: VersionStore, source: Source, from: Place): Uint8Array {
     const writer = this.#writer;
     const survivors = survivorsOfPast(store);
-    writer.begin(source.ordinal, source.index, withKinds ? 3 : survivors === null ? 1 : 2);
+    writer.begin(source.ordinal, source.index);
     const timer = store.beginStep();
     using cursor = store.cursor();
     cursor.seek(from.bucket, from.key);
@@ -154,7 +153,6 @@ export class RangeSources {
       }
       if (survivors === null) this.#takeKey(cursor, source.late);
       else this.#takeVersions(cursor, source.late, survivors);
-      if (writer.isTooOld) return this.#piece(store, source, from, true);
     }
     source.next = null;
     return writer.end(true);

@@ -40,7 +40,7 @@ export function contactOf(figures: Figures, name: string): Contact {
     return roundTripMs > LATE_MS + (linkOf(figuresOf(figures, figures.node))?.roundTripMs ?? 0) ? "late" : "prompt";
   if (isHeard === true) return "late";
   const links = figures.nodes.flatMap((node) => (node.name === figures.node ? [] : (linkOf(node.report) ?? [])));
-  if (!links.some((link) => link.isHeard === true)) {
+  if (!links.some((link) => link.isHeard)) {
     const isConnected = isHeard === false || linkOf(figuresOf(figures, figures.node))?.connected === true;
     return isConnected || links.some(({ connected }) => connected) ? "mute" : "absent";
   }

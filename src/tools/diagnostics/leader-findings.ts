@@ -4,7 +4,6 @@
  */
 import type { Handicap } from "../../core/reports/link-report.ts";
 import { storesOf } from "../../core/reports/node-figures.ts";
-import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
 import { showCount } from "../../core/text/quantities.ts";
 import { cutPeers } from "./contact.ts";
 import { type Finding, type Remark, warning } from "./finding.ts";
@@ -31,7 +30,7 @@ function* claimsIn(figures: Figures): Iterable<Claim> {
   const shards = shardRows(figures);
   const led = Map.groupBy(shards, ({ leader }) => leader);
   const countOf = (name: string): number => led.get(name)?.length ?? 0;
-  const priorityOf = (name: string): number => leaderPriorityOf(figuresOf(figures, name) ?? {});
+  const priorityOf = (name: string): number => figuresOf(figures, name)?.leaderPriority ?? -1;
   for (const { shard, leader, replicas } of shards) {
     if (leader === null || figuresOf(figures, leader) === null) continue;
     for (const { node: follower } of replicas.filter(({ role }) => role === "follower")) {
@@ -43,7 +42,7 @@ function* claimsIn(figures: Figures): Iterable<Claim> {
   }
 }
 
-/** Other findings name such a node. Older releases report no handicaps, so a cut link counts here too. */
+/** Other findings name such a node. */
 function isUnfit(figures: Figures, name: string): boolean {
   return (
     storesOf(figuresOf(figures, name)!).some(({ disk }) => disk !== "well") ||

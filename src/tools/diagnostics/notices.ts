@@ -1,12 +1,6 @@
 /** Advice of `doctor` and of the console about machines, space and stalled work. It changes no status. */
 import type { GrowthProgress } from "../../core/reports/growth-report.ts";
-import {
-  type NodeFigures,
-  planWithin,
-  RECENT_MS,
-  type ShardFigures,
-  storesOf,
-} from "../../core/reports/node-figures.ts";
+import { planWithin, RECENT_MS, storesOf } from "../../core/reports/node-figures.ts";
 import { showBytes, showMs, showPercent } from "../../core/text/quantities.ts";
 import { badLinks, isHeldBack, lateMembers, restartedMembers } from "./contact.ts";
 import { distanceFindings } from "./distance-findings.ts";
@@ -79,8 +73,7 @@ function* heldSpace({ nodes }: Figures): Iterable<Notice> {
     const stores = report === null ? [] : storesOf(report);
     const fileBytes = sumOf(stores, ({ storage }) => storage.tableBytes + storage.valueFileBytes);
     for (const [figure, holder, advice] of HOLDS) {
-      // An older release does not report these figures.
-      const heldBytes = sumOf(stores, ({ storage }) => storage[figure] ?? 0);
+      const heldBytes = sumOf(stores, ({ storage }) => storage[figure]);
       if (heldBytes < Math.max(HELD_BYTES_MIN, HELD_SHARE_MIN * fileBytes)) continue;
       const message = `About ${showBytes(heldBytes)} of the ${showBytes(fileBytes)} on ${name} are dead data that ${holder} holds.`;
       yield { topic: "space", node: name, message, advice };
@@ -125,8 +118,9 @@ function* starvedNodes(earlier: Figures | null, figures: Figures): Iterable<Noti
 /** The plan cannot limit this memory, because a table's index is never evicted. */
 function* largeIndexes({ nodes }: Figures): Iterable<Notice> {
   for (const { name, report } of nodes) {
-    const { plannedBytes = 0, limitBytes = Number.POSITIVE_INFINITY } = report?.memoryUse ?? {};
-    const byteCount = report?.memoryBytes?.tableIndexes ?? 0;
+    if (report === null) continue;
+    const { plannedBytes, limitBytes } = report.memoryUse;
+    const byteCount = report.memoryBytes.tableIndexes;
     const planBytes = plannedBytes > 0 ? plannedBytes : planWithin(limitBytes);
     if (byteCount <= INDEXES_SHARE_MAX * planBytes) continue;
     const use = `${showBytes(byteCount)} of the ${showBytes(planBytes)} that it can plan for`;
@@ -139,12 +133,13 @@ function* largeIndexes({ nodes }: Figures): Iterable<Notice> {
 
 function* shortMemory({ nodes }: Figures): Iterable<Notice> {
   for (const { name, report } of nodes) {
-    const { plannedBytes = 0, anonymousBytes = 0, limitBytes = Number.POSITIVE_INFINITY } = report?.memoryUse ?? {};
+    if (report === null) continue;
+    const { plannedBytes, anonymousBytes, limitBytes } = report.memoryUse;
     const notice = (message: string, advice: string): Notice => ({ topic: "memory", node: name, message, advice });
     const planMax = planWithin(limitBytes);
     const limit = (): string => `${showBytes(limitBytes)} that its container or machine has`;
     const lower = `Give it more memory, or set memoryBytes to at most ${Math.floor(planMax / 2 ** 20)}MiB.`;
-    if (report?.isPlanTooSmall === true) {
+    if (report.isPlanTooSmall === true) {
       const use = `${showBytes(anonymousBytes)} of the planned ${showBytes(plannedBytes)}`;
       const raise =
         plannedBytes < planMax ? "Raise memoryBytes." : "Give it more memory, and raise memoryBytes if it is set.";
@@ -160,9 +155,7 @@ function* shortMemory({ nodes }: Figures): Iterable<Notice> {
 
 function* frequentElections(figures: Figures, isStarved: boolean): Iterable<Notice> {
   const frequent = figures.nodes
-    .flatMap(
-      ({ report }) => report?.shards.map((one) => ({ shard: one.shard, count: recentChanges(one, report) })) ?? [],
-    )
+    .flatMap(({ report }) => report?.shards.map((one) => ({ shard: one.shard, count: one.recentLeaderChanges })) ?? [])
     .filter(({ count }) => count >= LEADER_CHANGES_MIN)
     .sort((a, b) => b.count - a.count);
   const [worst] = frequent;
@@ -183,9 +176,4 @@ function* frequentElections(figures: Figures, isStarved: boolean): Iterable<Noti
     message: `Elections are frequent${where}: shard ${worst.shard} has had ${worst.count} elections within ${showMs(RECENT_MS)}.`,
     advice: `Each election delays requests. ${remedy}`,
   };
-}
-
-/** An older release counts only since its start, so its mean rate stands in. The first leader is no change. */
-function recentChanges({ recentLeaderChanges, leaderChanges }: ShardFigures, { uptimeMs }: NodeFigures): number {
-  return recentLeaderChanges ?? Math.floor((leaderChanges - 1) * Math.min(1, RECENT_MS / uptimeMs));
 }

@@ -207,7 +207,7 @@ function* faultsOf(
   }
   const damagedCount = sumOf(stores, ({ quarantined }) => quarantined);
   if (damagedCount > 0) yield `${name} has ${showCount(damagedCount, "damaged file")}`;
-  for (const { shard, differing = [] } of report.shards) {
+  for (const { shard, differing } of report.shards) {
     if (differing.length > 0) yield `replicas of shard ${shard} differ`;
   }
   if ((report.quorum?.damage.lacking.length ?? 0) > 0) yield `${name} is refilling quorum buckets`;

@@ -61,7 +61,7 @@ function led(nodes: readonly FakeNode[], leader: number): Topology {
     isLeaving: false,
     isConnected: true,
   }));
-  return { version: 1, shardCount: 1, pointsPerShard: 64, members, leaders: [leader] };
+  return { version: 1, shardCount: 1, pointsPerShard: 64, members, leaders: [leader], ring: { epoch: 0, buckets: [] } };
 }
 
 function increments(node: FakeNode): OperationRequest[] {

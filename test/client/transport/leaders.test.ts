@@ -12,6 +12,7 @@ const reportOf = (...leaders) => ({
   pointsPerShard: 64,
   members: NAMES.map((name) => ({ name, clientAddress: "", rack: "", isLeaving: false, isConnected: true })),
   leaders: leaders.map((name) => NAMES.indexOf(name)),
+  ring: { epoch: 0, buckets: [] },
 });
 
 // "a>b" means that a names b, "a>" that it knows no leader, and "a" that its channel has ended.

@@ -9,7 +9,7 @@ const KEYS = Array.from({ length: 200 }, (_, i) => utf8(`key${i}`));
 
 async function shardsOn(shardCount: number, pointsPerShard: number): Promise<(number | null)[]> {
   const routes = new Routes(() => Promise.resolve(PLACE));
-  routes.learn({ version: 1, shardCount, pointsPerShard, members: [], leaders: [] });
+  routes.learn({ version: 1, shardCount, pointsPerShard, members: [], leaders: [], ring: { epoch: 0, buckets: [] } });
   routes.shardOf("b", utf8("asks for the seed"));
   await Promise.resolve();
   return KEYS.map((key) => routes.shardOf("b", key));
@@ -31,7 +31,15 @@ test("a client asks for a place again after a move, and routes by its width and 
   let place = { seed: 1, shard: null, width: 1, hasSlots: false };
   const routes = new Routes(() => Promise.resolve(place));
   const shardAfter = async (news: object): Promise<number | null> => {
-    routes.learn({ version: 1, shardCount: 8, pointsPerShard: 64, members: [], leaders: [], ...news });
+    routes.learn({
+      version: 1,
+      shardCount: 8,
+      pointsPerShard: 64,
+      members: [],
+      leaders: [],
+      ring: { epoch: 0, buckets: [] },
+      ...news,
+    });
     routes.shardOf("0", utf8("foo"));
     await Promise.resolve();
     return routes.shardOf("0", utf8("foo"));

@@ -9,6 +9,7 @@ import { Random } from "../../../src/core/random.ts";
 import type { Clock } from "../../../src/env/clock.ts";
 import type { MemberRecord } from "../../../src/record/system/member-format.ts";
 import { longTest } from "../../scale.ts";
+import { QUIET_REPORT } from "./quiet-report.ts";
 
 class HandClock implements Clock {
   nowMs = 1000;
@@ -115,14 +116,7 @@ function memberOf(id: NodeId): MemberRecord {
 }
 
 function reportOf(id: number): OwnReport {
-  return {
-    membersVersion: 0,
-    leads: [{ shard: id, term: 1, voters: [id], learners: [] }],
-    pending: 0,
-    debtBytes: 0,
-    quarantined: 0,
-    isWritable: true,
-  };
+  return { ...QUIET_REPORT, leads: [{ shard: id, term: 1, voters: [id], learners: [], commitIndex: 0 }] };
 }
 
 describe("gossip", () => {
@@ -167,7 +161,7 @@ describe("gossip", () => {
       node,
       session: 9,
       version: term,
-      leads: [{ shard: 7, term, voters: [1, 2], learners: [] }],
+      leads: [{ shard: 7, term, voters: [1, 2], learners: [], commitIndex: 0 }],
     });
     const hear = (node: number, term: number): void => village.of(1).heard(nodeId(node), encode([claim(node, term)]));
     expect(village.of(1).leadOf(7)).toBeNull();
@@ -198,7 +192,7 @@ describe("gossip", () => {
       [1],
       [{ ...whole, version: -1 }],
       [{ ...whole, node: 65_536 }],
-      [{ ...whole, leads: [{ shard: 1, term: 1, voters: [0], learners: [] }] }],
+      [{ ...whole, leads: [{ shard: 1, term: 1, voters: [0], learners: [], commitIndex: 0 }] }],
       [{ ...whole, isWritable: 1 }],
       Array(1001).fill(whole),
       null,

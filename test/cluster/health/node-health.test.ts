@@ -6,6 +6,7 @@ import { encodeReports } from "../../../src/cluster/health/node-report-format.ts
 import { nodeId } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
 import { QUIET, StillClock } from "../leading-group.ts";
+import { QUIET_REPORT } from "./quiet-report.ts";
 
 function healthOf(members, lanes) {
   return new NodeHealth({
@@ -26,13 +27,13 @@ test("a leaving member has departed only by the report of a present leader that 
   const members = { version: 5, list: () => list, get: (id) => list[id - 1], onChange: () => undefined };
   const lanes = [{ group: { shard: 0, accepting: false } }];
   const health = healthOf(members, lanes);
-  const report = { node: 2, session: 1, version: 0, pending: 0, debtBytes: 0, quarantined: 0, isWritable: true };
+  const report = { ...QUIET_REPORT, node: 2, session: 1, version: 0 };
   const departedAfter = (membersVersion, leads) => {
     report.version += 1;
     health.heard(nodeId(2), encodeReports([{ ...report, membersVersion, leads }]));
     return health.departed.map(({ id }) => id);
   };
-  const led = [{ shard: 0, term: 1, voters: [1, 2], learners: [] }];
+  const led = [{ shard: 0, term: 1, voters: [1, 2], learners: [], commitIndex: 0 }];
   expect([departedAfter(4, led), departedAfter(5, []), departedAfter(5, led)]).toEqual([[], [], [3]]);
 });
 

@@ -7,13 +7,13 @@ import { CollectionAssembler } from "../../../src/cli/export/collection-commands
 import { entryOfRow } from "../../../src/cli/export/export-format.ts";
 import {
   checksumOf,
+  expandSnappy,
   logVersions,
   readManifest,
   tableVersions,
 } from "../../../src/cli/import/sources/leveldb-format.ts";
 import { leavesOf, readSnapshot } from "../../../src/cli/import/sources/lmdb-format.ts";
 import { RdbReader } from "../../../src/cli/import/sources/rdb-format.ts";
-import { expandSnappy } from "../../../src/cli/import/sources/snappy.ts";
 import { readerOf, type SourceFile } from "../../../src/cli/import/sources/source-file.ts";
 import { bytesOfString, concatBytes, EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { invalidArgument } from "../../../src/core/errors.ts";

@@ -145,7 +145,7 @@ function anyConfiguration(random: Random): Uint8Array {
 
 function anyPiece(random: Random): Uint8Array {
   const writer = new RangePieceWriter();
-  writer.begin(random.u32(), anySize(random), random.pick([1, 2, 3]));
+  writer.begin(random.u32(), anySize(random));
   for (let left = random.below(3); left > 0; left--) {
     const [key, value] = [chanceBytes(random.below(9), random), chanceBytes(random.below(9), random)];
     const stamp = { stampHigh: random.u32(), stampLow: random.u32(), origin: random.below(9) };

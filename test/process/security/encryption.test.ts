@@ -166,7 +166,7 @@ test("a missing, wrong or malformed key ends with exit code 2 and one sentence, 
   await expectRefusal(["inspect", at("copy/node.meta"), ...withKey(0)], "keys.meta");
   await expectRefusal(["verify", at("copy of shard/shard-0000"), ...withKey(0)], "copy keys.meta");
   cpSync(join(data, "keys.meta"), at("copy of shard/keys.meta"));
-  writeFileSync(at("windows.key"), Buffer.from(`\ufeff${keyText(0)}\r\n`, "utf16le"));
+  writeFileSync(at("windows.key"), Buffer.from(`\ufeff${keyText(0)}\r\n`));
   await succeed("verify", at("copy of shard/shard-0000"), "--encryption-key-file", at("windows.key"));
   for (const tool of [
     ["verify", data],

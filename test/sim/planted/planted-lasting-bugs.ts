@@ -19,11 +19,6 @@ export const PLANTED_LASTING_BUGS = {
     "this.#links.hasJustRestarted(node)",
     "false",
   ),
-  "a member that reports no links is handed shards beside a cut link": bug(
-    "src/cluster/health/leader-keeper.ts",
-    "report.impaired === undefined ? null : node",
-    "node",
-  ),
   "a leader releases the log that a member needs after its snapshot": bug(
     "src/cluster/catch-up/shard-lags.ts",
     "if (lag.keptIndex > 0)",

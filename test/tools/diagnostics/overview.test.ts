@@ -24,13 +24,16 @@ function figuresAt(seconds: number, leaders = NAMES) {
   const shardsOf = (name: string) =>
     leaders.map((leader, shard) => ({
       ...{ shard, leader, role: leader === name ? "leader" : "follower", term: 1, voters: NAMES, learners: [] },
-      ...{ readable: true, disk: "well", quarantined: 0, lags: [], levels: [] },
+      ...{ readable: true, disk: "well", quarantined: 0, lags: [], levels: [], differing: [], recentLeaderChanges: 0 },
       ...{ writeTimes: times(10 * seconds, 1), syncTimes: times(10 * seconds, 1) },
       storage: Object.fromEntries(STORAGE_FIGURES.map((figure) => [figure, 0])),
     }));
   const reportOf = (name: string) => ({
     ...{ version: "1.0.0", bunVersion: "1.4.4", timeMs: 0, uptimeMs: 1000 * seconds, cpuMs: 250 * seconds },
     ...{ openFiles: 50, openFilesMax: 65_536, disk: { freeBytes: 1e11 }, connections: { open: 1, max: 100 } },
+    ...{ mappedFiles: 0, mappedFilesMax: 49_147, electionMs: 1000, leaderPriority: 1, keys: [], cores: 0 },
+    memoryBytes: { tableIndexes: 0 },
+    memoryUse: { plannedBytes: 0, anonymousBytes: 0, limitBytes: 2 ** 34 },
     ...{
       addresses: {},
       peers: [],
@@ -73,7 +76,7 @@ test.each([
   ["member", { report: null, problem: "timeout" }, /^members: n2 does not answer.*If it runs.*refuse/],
   ["member", { report: null, problem: "timeout", state: "leaving" }, /^members: n2 is being removed.*cluster status$/],
   ["member", { clockAheadMs: -900 }, /^clock-skew: .* n2 is 900 ms behind.*NTP/],
-  ["member", { report: null, problem: "outdated" }, /^versions: .*older release on n2/],
+  ["member", { report: null, problem: "outdated" }, /^versions: .* release on n2/],
   ["report", { version: "1.1.0" }, /^versions: .*1.0.0.* on n1, n3; 1.1.0.* on n2/],
   ["report", { peers: [{ name: "n3", connected: false }] }, /^members: n2 cannot reach n3/],
   ["report", { openFilesMax: 1024 }, /^file-limits: .*ulimit -n 65536/],
@@ -129,7 +132,7 @@ test("a member that is connected but sends no figures may lose large packets", (
   expect(findingsOf(now)).toEqual([expect.stringMatching(/^members: n2 does not answer.*MTU/)]);
 });
 
-test("leaders are compared only among equal priorities, and an older node has the default one", () => {
+test("leaders are compared only among equal priorities", () => {
   const now = figuresAt(1000, ["n1", "n1", "n1"]);
   now.nodes[0].report.leaderPriority = 1;
   expect(findingsOf(now)).toEqual([expect.stringMatching(/^leader-balance: /)]);
@@ -274,16 +277,6 @@ test("a stalled change of members gives one notice, and changes no check", () =>
   for (const { report } of now.nodes) report.stalls = [{ name: "n3", stall: "The removal of n3 has stalled." }];
   expect(noticesOf(now)).toEqual([expect.stringMatching(/^progress: The removal of n3 .* not connected/)]);
   expect(findingsOf(now)).toEqual([]);
-});
-
-test("the elections of older nodes are judged by their mean rate", () => {
-  const at = (seconds: number) => {
-    const now = figuresAt(seconds);
-    now.nodes[0].report.shards[0].leaderChanges = 31;
-    return noticesOf(now, null);
-  };
-  expect(at(420)).toEqual([expect.stringMatching(/^elections: .* shard 0 .* 30 /)]);
-  expect(at(86_400)).toEqual([]);
 });
 
 test("a node that waits for a core gives a notice, also among nodes that do not report their waits", () => {

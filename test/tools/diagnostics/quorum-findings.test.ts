@@ -16,7 +16,9 @@ function healthy(phase = "settled") {
     sweeps: { keyCount: null, last: null, wholeMs: 1, wholeAgeMs: 2 * HOUR_MS, intervalMs: HOUR_MS, unsweptDrops: 0 },
     shard: { storage: { tableEntries: 900, memtableEntries: 100 } },
   });
-  return { nodes: NAMES.map((name) => ({ name, clockAheadMs: 0, report: { operations: [], quorum: quorum() } })) };
+  return {
+    nodes: NAMES.map((name) => ({ name, clockAheadMs: 0, report: { operations: [], keys: [], quorum: quorum() } })),
+  };
 }
 
 const findingsOf = (figures) =>

@@ -10,10 +10,10 @@
  *                   then restart offsets u32 and their count u32
  *   key in a table  the user's key | kind u8 | sequence u56
  */
+import { snappyUncompressor } from "hysnappy";
 import type { ByteReader } from "../../../core/bytes/byte-reader.ts";
 import { compareBytes, concatBytes, EMPTY_BYTES, text, viewOf } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
-import { expandSnappy, varint } from "./snappy.ts";
 import { damaged, readExactly, readerOf, type SourceFile } from "./source-file.ts";
 
 const LOG_BLOCK_BYTES = 32 * 1024;
@@ -26,6 +26,9 @@ const FOOTER_BYTES = 48;
 const TABLE_MAGIC = "57fb808b247547db";
 const BLOCK_TRAILER_BYTES = 5;
 const COMPRESSION = { none: 0, snappy: 1 } as const;
+/** The densest element copies 64 bytes and takes 3. */
+const SNAPPY_EXPANSION_MAX = 22;
+let uncompress: ReturnType<typeof snappyUncompressor> | undefined;
 const KEY_TRAILER_BYTES = 8;
 
 export interface Version {
@@ -177,6 +180,30 @@ function blockAt(file: SourceFile, place: ByteReader): ByteReader {
   if (compression === COMPRESSION.snappy) return block.over(expandSnappy(block));
   if (compression === COMPRESSION.none) return block;
   throw foreign(file, `has the compression ${compression}, and only Snappy can be read`);
+}
+
+/** Reads the rest of `input`, which begins with the expanded length, and throws its error if that is no Snappy. */
+export function expandSnappy(input: ByteReader): Uint8Array {
+  const block = input.raw(input.remaining);
+  const byteCount = varint(input.over(block));
+  if (byteCount > SNAPPY_EXPANSION_MAX * block.length) throw input.invalid("an impossible length");
+  uncompress ??= snappyUncompressor();
+  try {
+    return uncompress(block, byteCount);
+  } catch (cause) {
+    throw input.invalid(`invalid Snappy data (${(cause as Error).message})`);
+  }
+}
+
+/** Seven bits in each byte, the lowest first. The high bit means that another byte follows. */
+function varint(input: ByteReader): number {
+  let value = 0;
+  for (let weight = 1; weight < 2 ** 64; weight *= 128) {
+    const byte = input.u8();
+    value += (byte & 127) * weight;
+    if (byte < 128) return value;
+  }
+  throw input.invalid("a number of more than 64 bits");
 }
 
 function* entriesIn(block: ByteReader): Generator<[key: Uint8Array, value: Uint8Array]> {

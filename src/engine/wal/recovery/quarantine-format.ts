@@ -36,9 +36,8 @@ const HEADER_BYTES = 88;
 const MAGIC = 0x5150_5645;
 const REFUSED_TIMES_BYTES = 16;
 const VERSION = 4;
-const KEYS_VERSION = 3;
-const SESSIONS_VERSION = 2;
-const FIRST_VERSION = 1;
+/** The last version without refused keys. Versions 1 and 2 have fewer kinds. */
+const PLAIN_VERSION = 3;
 const CLUSTER_ID_OFFSET = 16;
 const CLUSTER_ID_BYTES = 16;
 const ENDING = ".quarantine";
@@ -90,7 +89,7 @@ export function encodeQuarantine(record: QuarantineRecord, identity: LogIdentity
   bytes.set(refused, reasonEnd);
   const view = viewOf(bytes);
   view.setUint32(0, MAGIC, true);
-  view.setUint16(8, record.refused === undefined ? versionOf(record.kind) : VERSION, true);
+  view.setUint16(8, record.refused === undefined ? PLAIN_VERSION : VERSION, true);
   view.setUint16(10, record.kind, true);
   view.setUint16(12, identity.shard, true);
   bytes.set(identity.clusterId, CLUSTER_ID_OFFSET);
@@ -179,12 +178,6 @@ function decodeRefused(bytes: Uint8Array): RefusedKeys | null {
     offset = end;
   }
   return offset === bytes.length ? { keys, sinceMs: getU64(view, 0), untilMs: getU64(view, 8) } : null;
-}
-
-/** The first version with this kind: an older release must refuse a kind that it does not know. */
-function versionOf(kind: QuarantineKind): number {
-  if (kind === QuarantineKind.keys) return KEYS_VERSION;
-  return kind === QuarantineKind.sessions ? SESSIONS_VERSION : FIRST_VERSION;
 }
 
 function isKind(kind: number): kind is QuarantineKind {

@@ -95,11 +95,9 @@ export class PurgeMarks {
     if (this.#asked.has(peer)) return;
     this.#asked.add(peer);
     const isFirst = !this.#known.has(peer);
-    questions.ask(peer, MARK_TOPIC, [identity.nodeId, isFirst ? 0 : own], ({ report, roundTripMs }) => {
+    questions.ask(peer, MARK_TOPIC, [identity.nodeId, isFirst ? 0 : own], ({ report }) => {
       this.#asked.delete(peer);
       if (this.#state === "outdated") return;
-      // An older build answers nil, and stores no marks.
-      if (report === null && roundTripMs > 0) this.#known.set(peer, own);
       if (isMark(report)) {
         if (!this.#known.has(peer) && !this.#isHarmless() && report > this.#startMark!) return this.#stopNode(peer);
         this.#known.set(peer, report);

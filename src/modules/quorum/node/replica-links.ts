@@ -136,7 +136,7 @@ export class ReplicaLinks {
       this.#node.turns.wakeForPeers();
     }
     link.answers.u32(id);
-    // The accounts of several levels add up, and an older coordinator sends none.
+    // The accounts of several levels add up.
     const isLarge = result.kind === "version" && result.valueBytes > LARGE_VERSION_BYTES;
     const isPutOff = isLarge && this.#node.transport.backlogBytes(to) >= BACKLOG_BYTES_MAX;
     encodeResult(isPutOff ? integerResult(result.valueBytes) : result, link.answers);

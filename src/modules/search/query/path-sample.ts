@@ -8,7 +8,7 @@ import type { IndexField } from "../../../indexing/definition.ts";
 import { type JsonDocument, LISTED_VALUES_MAX } from "../../../indexing/json-document.ts";
 import { OBJECT } from "../../../indexing/value-format.ts";
 
-/** The outcomes of a path in one document. They differ from the tags of types, with which an older shard answers. */
+/** The outcomes of a path in one document. */
 export const REACHED = "r";
 const SEVERAL = "s";
 const MEMBERS = "m";

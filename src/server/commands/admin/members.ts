@@ -20,7 +20,6 @@ import type { ConnectedClient } from "../../command-api/command-client.ts";
 import { type CommandEntry, containerCommand, subcommand } from "../../command-api/command-table.ts";
 import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command-api/texts.ts";
 import { type ReplyValue, reply } from "../../command-api/replies.ts";
-import { leaderPriorityOf } from "../../../core/settings/leader-priority.ts";
 import { administer } from "../../admin/login-actor.ts";
 
 // biome-ignore format: a table
@@ -54,7 +53,7 @@ function memberReply(member: MemberStatus): ReplyValue {
     suspicion: String(member.suspicion),
     leading: member.connected ? (member.report?.leads.length ?? 0) : 0,
     ...(member.roundTripMs !== undefined && { round_trip_ms: String(member.roundTripMs) }),
-    ...(member.report !== null && { leader_priority: leaderPriorityOf(member.report) }),
+    ...(member.report !== null && { leader_priority: member.report.leaderPriority }),
     ...(member.isReplaced && { replaced: 1 }),
     ...(member.stall !== undefined && { stall: member.stall }),
     ...(member.lag !== undefined && { lag: member.lag.message }),

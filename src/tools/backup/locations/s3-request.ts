@@ -2,9 +2,8 @@
  * One HTTP request to S3, signed with AWS Signature Version 4. Bun's own client sends no checksum, and shows neither
  * the progress of a transfer nor the status of an answer.
  */
-import { createHash, createHmac } from "node:crypto";
+import { createHash } from "node:crypto";
 import { concatBytes, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
-import { sha256Of } from "../manifest-format.ts";
 import type { S3Keys, S3Store } from "./s3-settings.ts";
 
 const CHUNK_BYTES = 64 * 1024;
@@ -39,7 +38,7 @@ export async function sendToS3(settings: S3Store & S3Keys, request: S3Request, s
     const waitMs = silenceMs + Math.min(sentBytes, BUFFERED_BYTES_MAX) / BUFFERED_BYTES_PER_MS;
     timer = setTimeout(() => silence.abort(Object.assign(new Error("no answer"), { code: "Timeout" })), waitMs);
   };
-  const { url, headers } = signed(settings, request);
+  const { url, headers } = await signed(settings, request);
   const upload = body.length <= CHUNK_BYTES ? (body as Uint8Array<ArrayBuffer>) : chunksOf(body, moved);
   const options = { method, headers, signal: silence.signal, redirect: "manual", timeout: false } as const;
   try {
@@ -71,42 +70,36 @@ function chunksOf(body: Uint8Array, onSent: (byteCount: number) => void): Readab
 }
 
 /** An upload carries two checksums, because some stores check only one, and buckets with Object Lock demand the MD5. */
-function signed(settings: S3Store & S3Keys, request: S3Request): { url: string; headers: Record<string, string> } {
+async function signed(
+  settings: S3Store & S3Keys,
+  request: S3Request,
+): Promise<{ url: string; headers: Record<string, string> }> {
+  const { SignatureV4 } = await import("@smithy/signature-v4");
+  const { buildQueryString, escapeUriPath } = await import("@smithy/core/protocols");
+  const { Hash } = await import("@smithy/core/serde");
   const { endpoint, region, accessKeyId, secretAccessKey, sessionToken } = settings;
-  const { method, body = EMPTY_BYTES } = request;
-  const path = `${endpoint.pathname.replace(/\/+$/, "")}/${request.path.split("/").map(escaped).join("/")}`;
-  const pairs = Object.entries(request.query ?? {}).map(([name, value]) => `${name}=${escaped(value)}`);
-  const query = pairs.sort().join("&");
-  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
-  const sha256 = sha256Of(body);
-  // The signature needs them in the order of their names.
-  const headers = {
-    ...(method === "PUT" && { "content-md5": createHash("md5").update(body).digest("base64") }),
-    host: endpoint.host,
-    "x-amz-content-sha256": sha256,
-    "x-amz-date": time,
-    ...(sessionToken !== "" && { "x-amz-security-token": sessionToken }),
+  const { method, query = {}, body = EMPTY_BYTES } = request;
+  const { protocol, hostname, host } = endpoint;
+  const path = `${endpoint.pathname.replace(/\/+$/, "")}/${escapeUriPath(request.path)}`;
+  const ofUpload = method === "PUT" && {
+    "content-md5": createHash("md5").update(body).digest("base64"),
+    "content-length": String(body.length),
+    "content-type": "application/octet-stream",
   };
-  const names = Object.keys(headers).join(";");
-  const lines = Object.entries(headers).map(([name, value]) => `${name}:${value}`);
-  const canonical = [method, path, query, ...lines, "", names, sha256].join("\n");
-  const scope = [time.slice(0, 8), region, "s3", "aws4_request"];
-  const message = ["AWS4-HMAC-SHA256", time, scope.join("/"), sha256Of(canonical)].join("\n");
-  let signature: Buffer = Buffer.from(`AWS4${secretAccessKey}`);
-  for (const part of [...scope, message]) signature = createHmac("sha256", signature).update(part).digest();
-  const credential = [accessKeyId, ...scope].join("/");
-  return {
-    url: `${endpoint.origin}${path}${query === "" ? "" : `?${query}`}`,
-    headers: {
-      ...headers,
-      ...(method === "PUT" && { "content-length": String(body.length), "content-type": "application/octet-stream" }),
-      "accept-encoding": "identity",
-      authorization: `AWS4-HMAC-SHA256 Credential=${credential}, SignedHeaders=${names}, Signature=${signature.toString("hex")}`,
-    },
-  };
-}
-
-/** Escapes as RFC 3986 demands, which reserves five more characters than `encodeURIComponent`. */
-function escaped(text: string): string {
-  return encodeURIComponent(text).replace(/[!'()*]/g, (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`);
+  const credentials = { accessKeyId, secretAccessKey, sessionToken };
+  const sha256 = Hash.bind(null, "sha256");
+  // Unlike other services, S3 signs the path as it is sent.
+  const signer = new SignatureV4({ service: "s3", region, credentials, sha256, uriEscapePath: false });
+  const { headers } = await signer.sign({
+    method,
+    protocol,
+    hostname,
+    path,
+    query,
+    body,
+    headers: { host, ...ofUpload },
+  });
+  const search = buildQueryString(query);
+  const url = `${endpoint.origin}${path}${search === "" ? "" : `?${search}`}`;
+  return { url, headers: { ...headers, "accept-encoding": "identity" } };
 }
