@@ -26,7 +26,7 @@ func connectCluster(t *testing.T, leaders []any, faults script) *fakeCluster {
 		answers := script{
 			wire.Hello: func(e exchange, _ int) {
 				<-started
-				topology := []any{1, len(leaders), 8, members, leaders}
+				topology := []any{1, len(leaders), 8, members, leaders, []any{0, []any{}}}
 				e.reply(wire.Welcome, 1, "", fmt.Sprint(i), nil, []any{100, 100, 4096, 1024, 100}, topology)
 			},
 			wire.Describe:   describe,

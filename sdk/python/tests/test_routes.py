@@ -50,7 +50,7 @@ class Cluster:
                 one.shutdown(socket.SHUT_RDWR)
 
     def _topology(self, leaders, members=(0, 1, 2)):
-        return [1, len(leaders), 8, [[str(node), self.addresses[node], ""] for node in members], leaders]
+        return [1, len(leaders), 8, [[str(node), self.addresses[node], ""] for node in members], leaders, [0, []]]
 
     def _serve(self, node):
         with contextlib.suppress(OSError), self.listeners[node] as listener:
@@ -72,7 +72,7 @@ class Cluster:
             more, width = LAYOUTS[fields[1]]
             return wire.BUCKETS, [[[fields[1], 1, 1, "sync", -1, *more]], [[width, False]]]
         if kind == wire.LIST_BUCKETS:
-            return wire.BUCKETS, [[]]
+            return wire.BUCKETS, [[], []]
         if node == self.refuser:
             return wire.ERROR, ["UNAVAILABLE", "scripted", 1]
         return ANSWERS.get(kind, (wire.DONE, [1]))

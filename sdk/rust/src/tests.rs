@@ -194,7 +194,8 @@ impl Node {
             while let Some((id, asked)) = decoder.next().unwrap() {
                 let (kind, count) = (asked.kind, self.requests(asked.kind).len());
                 lock(&self.log).push(asked);
-                let (limits, topology) = (body![0_u8, 0_u8, 60_000_u32], body![1_u8, 1_u8, 1_u8, body![], body![]]);
+                let (limits, topology) =
+                    (body![0_u8, 0_u8, 60_000_u32], body![1_u8, 1_u8, 1_u8, body![], body![], body![0_u8, body![]]]);
                 let act = match kind {
                     request::HELLO => Act::Send(reply::WELCOME, body![1_u8, "", "n", None::<u8>, limits, topology]),
                     request::OPEN_SESSION => Act::Send(reply::SESSION, body![count as u64]),

@@ -166,15 +166,13 @@ func (d *decoder) topology() *Topology {
 	t := &Topology{ShardCount: d.int(), PointsPerShard: d.int()}
 	t.Members = recordsOf(d, func(m *Member) { m.Name, m.Address, m.Rack = d.text(), d.text(), d.text() })
 	t.Leaders = listOf(d, func(leader *int64) { *leader = d.int() })
-	if d.hasMore() && d.isPresent() {
-		names := func() []string { return listOf(d, func(name *string) { *name = d.text() }) }
-		d.record(func() {
-			t.Epoch, t.QuorumBuckets = d.int(), names()
-			if d.hasMore() {
-				t.LocalReads, t.LocalWrites = names(), names()
-			}
-		})
-	}
+	names := func() []string { return listOf(d, func(name *string) { *name = d.text() }) }
+	d.record(func() {
+		t.Epoch, t.QuorumBuckets = d.int(), names()
+		if d.hasMore() {
+			t.LocalReads, t.LocalWrites = names(), names()
+		}
+	})
 	return t
 }
 
@@ -192,9 +190,7 @@ func (d *decoder) change(e *Entry) {
 }
 
 func (d *decoder) buckets(r *Reply) {
-	if r.Buckets = recordsOf(d, d.bucket); !d.hasMore() || !d.isPresent() {
-		return // Earlier releases send no widths.
-	}
+	r.Buckets = recordsOf(d, d.bucket)
 	for at, width := range recordsOf(d, func(width *int64) { *width = d.int() }) {
 		if width == 1 && at < len(r.Buckets) && r.Buckets[at].Shard < 0 {
 			r.Buckets[at].Shard = 0

@@ -25,10 +25,10 @@ class Place(NamedTuple):
 
 
 def place_in(reply: list[Any]) -> Place | None:
-    """Reads the first bucket of the reply `buckets`. Earlier releases send no widths."""
+    """Reads the first bucket of the reply `buckets`."""
     if not reply[0]:
         return None
-    info, layouts = reply[0][0], reply[1] if len(reply) > 1 else []
+    info, layouts = reply[0][0], reply[1]
     if len(info) > 8 and info[8] is not None:
         return Place(info[2], info[8])
     return Place(info[2], 0 if layouts and layouts[0][0] == 1 else None)
@@ -54,10 +54,10 @@ class Topology:
         self.racks: dict[str, str] = {member[0]: member[2] for member in members}
         self.leaders: list[str | None] = [members[at][0] if 0 <= at < len(members) else None for at in leaders]
         self._points: int = points
-        epoch, buckets = fields[5][:2] if len(fields) > 5 else (0, [])
+        epoch, buckets = fields[5][:2]
         self.epoch: int = epoch
         self.quorum_buckets: frozenset[str] = frozenset(buckets)
-        local_reads, local_writes = fields[5][2:4] if len(fields) > 5 and len(fields[5]) > 3 else ([], [])
+        local_reads, local_writes = fields[5][2:4] if len(fields[5]) > 3 else ([], [])
         # The buckets whose default level is LOCAL_QUORUM.
         self.local_reads: frozenset[str] = frozenset(local_reads)
         self.local_writes: frozenset[str] = frozenset(local_writes)

@@ -44,14 +44,14 @@ class Reply(NamedTuple):
 
 
 class _Optional(NamedTuple):
-    """A field that older nodes omit at the end of an array."""
+    """A field at the end of an array, which a node omits if it has its default."""
 
     shape: object
 
 
 # A tuple is an array with at least these fields, and a list is an array of any length.
 _ENTRIES = [(bytes, int, bytes)]
-_TOPOLOGY = (int, int, int, [(str, str, str)], [int], _Optional((int, [str])))
+_TOPOLOGY = (int, int, int, [(str, str, str)], [int], (int, [str]))
 _BUCKET = (str, int, int, str, int, _Optional(int), _Optional(int), _Optional([(str, str)]), _Optional(int))
 _SHAPES: dict[int, object] = {
     WELCOME: (int, str, str, str | None, (int, int, int), _TOPOLOGY),
@@ -63,7 +63,7 @@ _SHAPES: dict[int, object] = {
     LIST: ([Reply],),
     PAGE: (bool, _ENTRIES),
     ENTRIES: (bool, _ENTRIES),
-    BUCKETS: ([_BUCKET], _Optional([(int,)])),
+    BUCKETS: ([_BUCKET], [(int,)]),
     SESSION: (int,),
     TOPOLOGY: _TOPOLOGY,
     CHANGES: (str, [(int, bytes, bytes | None, bytes | None, int, int, str)]),

@@ -29,7 +29,7 @@ struct Script {
 impl Script {
     fn topology(&self, leaders: &[i64], members: &[usize]) -> Body {
         let rows = Body::of(members.iter().map(|node| body![node.to_string(), self.addresses[*node], ""]));
-        body![1_u8, leaders.len() as u64, 8_u8, rows, Body::of(leaders.iter().copied())]
+        body![1_u8, leaders.len() as u64, 8_u8, rows, Body::of(leaders.iter().copied()), body![0_u8, body![]]]
     }
 
     fn answer(&self, node: usize, asked: &Reply, leaders: &[i64]) -> (u8, Body) {

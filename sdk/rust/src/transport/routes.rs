@@ -43,10 +43,10 @@ pub struct Place {
 }
 
 impl Place {
-    /// Reads the first bucket of the reply `buckets`. Earlier releases send no widths.
+    /// Reads the first bucket of the reply `buckets`.
     pub fn read(fields: &mut Fields) -> Result<Option<Self>> {
         let infos = fields.rows(BucketInfo::read)?;
-        let widths = fields.optional(|rest| rest.rows(|layout| layout.int::<usize>()))?.unwrap_or_default();
+        let widths = fields.rows(|layout| layout.int::<usize>())?;
         let only_shard = (widths.first() == Some(&1)).then_some(0);
         Ok(infos.first().map(|info| Self { seed: info.seed, shard: info.shard.or(only_shard) }))
     }
@@ -133,13 +133,12 @@ impl Topology {
             Ok(Member { name: row.text()?.into(), address: Address::parse(row.text()?), rack: row.text()?.into() })
         })?;
         let mut topology = Self { members, shape, leaders: fields.items(Fields::int)?, ..Self::default() };
-        if let Some(mut quorum) = fields.optional(Fields::list)? {
-            topology.epoch = quorum.int()?;
-            topology.quorum_buckets = HashSet::from_iter(quorum.items(|list| Ok(list.text()?.into()))?);
-            for local in [&mut topology.local_reads, &mut topology.local_writes] {
-                let names: Option<Vec<String>> = quorum.optional(|rest| rest.items(|list| Ok(list.text()?.into())))?;
-                local.extend(names.unwrap_or_default());
-            }
+        let mut quorum = fields.list()?;
+        topology.epoch = quorum.int()?;
+        topology.quorum_buckets = HashSet::from_iter(quorum.items(|list| Ok(list.text()?.into()))?);
+        for local in [&mut topology.local_reads, &mut topology.local_writes] {
+            let names: Option<Vec<String>> = quorum.optional(|rest| rest.items(|list| Ok(list.text()?.into())))?;
+            local.extend(names.unwrap_or_default());
         }
         Ok(topology)
     }
