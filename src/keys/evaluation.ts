@@ -1,7 +1,8 @@
 /**
  * Computes the results and the new versions of a transaction on one bucket.
  * Conditions are checked first; if one fails, nothing is done. Then each operation sees the effects of earlier ones.
- * A failing operation (INCR of text) has an error as its result and changes nothing; the others are executed.
+ * A failing operation (INCR of text) has an error as its result and changes nothing. The others are executed, unless
+ * the transaction has MODIFIER_ALL_OR_NONE.
  *
  * The result depends only on what is visible at its stamp. A removed key and one that never existed are the same,
  * because a compaction may have dropped the tombstone on one replica and not on another. Any thread.
@@ -52,12 +53,13 @@ export class Evaluation {
     return this.changes.isTooLarge || this.#resultBytes > this.#resultBytesMax ? TOO_LARGE : null;
   }
 
-  outer({ conditions, operations }: EncodedTransaction): Result {
+  outer({ conditions, operations }: EncodedTransaction, isAllOrNone: boolean): Result {
     if (!this.hold(conditions)) return CONFLICT;
     const results: Result[] = [];
     for (const operation of operations) {
       results.push(this.execute(operation, false));
-      if (this.failure !== null) return this.failure;
+      const failure = this.failure ?? (isAllOrNone ? failureOfLast(results) : null);
+      if (failure !== null) return failure;
     }
     return { kind: "results", results };
   }
@@ -119,6 +121,13 @@ export class Evaluation {
     else if (result === APPEND_ONLY || result === NO_LEDGER) this.refusal ??= result;
     return result;
   }
+}
+
+/** The result of a transaction with MODIFIER_ALL_OR_NONE if its latest operation has failed; otherwise null. */
+export function failureOfLast(results: readonly Result[]): Result | null {
+  const last = results.at(-1)!;
+  if (last.kind !== "error") return null;
+  return errorResult(last.code, `${last.message} (the operation at index ${results.length - 1}); nothing was done`);
 }
 
 function holds(changes: TransactionContext, condition: Condition): boolean {

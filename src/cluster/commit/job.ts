@@ -6,7 +6,7 @@ import type { Wait, Waiting } from "../../core/waiting.ts";
 import { answersValue, writeRow } from "../../keys/command-table.ts";
 import { transactionKeys } from "../../keys/command-keys.ts";
 import { callKeys } from "../../keys/collections/commands.ts";
-import { CONFLICT } from "../../keys/evaluation.ts";
+import { CONFLICT, failureOfLast } from "../../keys/evaluation.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { Wanted } from "../../record/system/commit-format.ts";
@@ -155,7 +155,7 @@ export function lockedJob(work: LockedWork): CommitJob {
 function* evaluate(
   workspace: Workspace,
   bucket: string,
-  { conditions, operations, isBulk, versionEnds, keepsPagesTogether }: Transaction,
+  { conditions, operations, isBulk, isAllOrNone, versionEnds, keepsPagesTogether }: Transaction,
 ): Generator<Evaluated, Result, Result> {
   if (keepsPagesTogether?.() === false) return CONFLICT;
   if (!conditions.every((condition) => workspace.holds(bucket, condition))) return CONFLICT;
@@ -163,7 +163,8 @@ function* evaluate(
   for (const operation of operations) {
     results.push(yield [bucket, operation]);
     const excess = isBulk === true ? null : workspace.excess;
-    if (excess !== null) return excess;
+    const failure = excess ?? (isAllOrNone === true ? failureOfLast(results) : null);
+    if (failure !== null) return failure;
     if (versionEnds?.has(results.length) === true) yield VERSION_END;
   }
   return { kind: "results", results };
@@ -178,7 +179,7 @@ function bucketsOf(own: string, { conditions, operations, ranges = [] }: Transac
 
 function* usesOf(ownBucket: string, { conditions, operations, isInteractive }: Transaction): Generator<KeyUse> {
   // A session locks the first key exclusively (attempt.ts), so that should be one which is written anyway. Any other
-  // transaction may be sent again through an older member, which has to find the same home.
+  // transaction may be sent again through another member, which has to find the same home.
   const [first] = isInteractive === true ? operations : [];
   if (first !== undefined) yield sharedUse(first.bucket ?? ownBucket, first.key, Wanted.nothing);
   for (const condition of conditions) {

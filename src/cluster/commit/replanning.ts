@@ -5,7 +5,7 @@
 import { CONFLICT } from "../../keys/evaluation.ts";
 import { bytesIn, CommandType } from "../../record/command-format.ts";
 import type { Done } from "../../record/result.ts";
-import { decodeTransaction } from "../../record/transaction-format.ts";
+import { decodeTransaction, MODIFIER_ALL_OR_NONE } from "../../record/transaction-format.ts";
 import type { ConnectionOrdering } from "../api/operation.ts";
 import { type BucketRef, waiterOf } from "../api/request.ts";
 import type { Write } from "../api/write.ts";
@@ -27,7 +27,9 @@ export function runReplanned(commits: Commits, { ordering, bucket, write, aheadM
   // A script or an interactive transaction may have renamed a collection, whose pages would stay in the wrong shard.
   if (transaction.operations.some((one) => one.kind === "write" && one.type === CommandType.patch))
     return done(CONFLICT);
-  const job = transactionJob(bucket.name, transaction, { once: write.once, isVersioned: write.isVersioned });
+  const { modifiers, once, isVersioned } = write;
+  const isAllOrNone = (modifiers & MODIFIER_ALL_OR_NONE) !== 0;
+  const job = transactionJob(bucket.name, { ...transaction, isAllOrNone }, { once, isVersioned });
   const waiter = waiterBy(waiterOf(done), aheadMs);
   commits.runAhead(ordering, job, (result) => waiter.resolve(0, result));
 }
