@@ -16,6 +16,7 @@ import {
   FLAG_AFTER_READ,
   FLAG_IN_RUN,
   FLAG_RUN,
+  FLAG_TYPED,
   FLAG_VERSIONED,
   RECEIPT_BYTES,
   sealCommand,
@@ -29,7 +30,7 @@ import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../record/entry-for
 const SLAB_BYTES = 256 * 1024;
 const EXPECTED_BYTES_MAX = 384 * 1024;
 
-type LoggedCommand = Command & { readonly isVersioned?: boolean };
+type LoggedCommand = Command & { readonly isVersioned?: boolean; readonly isTyped?: boolean };
 
 export class ProposalBatch {
   readonly #clock: HybridClock;
@@ -56,7 +57,8 @@ export class ProposalBatch {
 
   /** Adds a command; returns its ordinal in the entry. */
   add(command: LoggedCommand, durability: number, wallMs: number, receipt: Receipt | null = null): number {
-    const flags = receipt === null ? 0 : this.#receiptFlags(command, receipt);
+    const typed = command.isTyped === true ? FLAG_TYPED : 0;
+    const flags = receipt === null ? typed : typed | this.#receiptFlags(command, receipt);
     const byteCount = encodedBytes(command) + ((flags & FLAG_RUN) === 0 ? 0 : RECEIPT_BYTES);
     if (this.#end + byteCount > this.#slab.length) this.#move(byteCount);
     const offset = this.#end;
