@@ -238,7 +238,7 @@ export function withPort(address: string, port: number): string {
   return `${address.slice(0, address.lastIndexOf(":"))}:${port}`;
 }
 
-/** The address that clients get for a bound one. Older members pass it on too, because reports have always had it. */
+/** The address that clients get for a bound one. */
 function announced(bound: string, givenHost: string | undefined, givenPort: number | undefined): ToldAddress {
   const own = splitAddress(bound);
   const host = givenHost ?? own.hostname;

@@ -153,8 +153,9 @@ export class TestCluster {
     return this.#shape.dataElsewhere?.get(node) ?? join(this.directory, `n${node + 1}`);
   }
 
-  /** Starts one node on what its directory holds. */
-  async restart(node: number): Promise<void> {
+  /** Starts one node on what its directory holds, with another build if one is given. */
+  async restart(node: number, program?: string): Promise<void> {
+    if (program !== undefined) this.#programs.set(node, program);
     const { child, errors } = this.#spawn(node, []);
     this.#processes.set(node, { child, errors });
     void Promise.all([child.exited, errors]).then(([code, text]) => {
@@ -168,8 +169,7 @@ export class TestCluster {
   async replace(node: number, program: string): Promise<void> {
     const { code, errors } = await this.end(node, "SIGTERM");
     if (code !== 0) throw new Error(`n${node + 1} ended with ${code}: ${errors}`);
-    this.#programs.set(node, program);
-    await this.restart(node);
+    await this.restart(node, program);
   }
 
   /** Starts a node that is expected not to serve, with flags that override its own, and waits for its end. */

@@ -2,13 +2,11 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { isInHistory, unpackBuild } from "../process/old-build.ts";
+import { isInHistory, PREVIOUS_RELEASE, unpackBuild } from "../process/old-build.ts";
 import { MAIN } from "../process/test-cluster.ts";
 import { soak } from "./soak.ts";
 
 const USAGE = "usage: bun run soak [--minutes 30] [--seed N] [--rate 30] [--from COMMIT_OR_CHECKOUT]";
-/** It has every kind of bucket, and lacks collections. */
-const EARLIER_BUILD = "63f224b5";
 /** In these namespaces, any user may mount a tmpfs that only the soak's processes see. */
 const NAMESPACES = ["--user", "--map-root-user", "--mount"];
 
@@ -35,7 +33,7 @@ if (!(rate >= 5)) refuse("--rate must be at least 5");
 if (!(Number.isInteger(seed) && seed >= 0 && seed < 2 ** 31)) refuse("--seed must be an integer from 0 to 2147483647");
 if (process.platform !== "linux") refuse("the soak needs Linux");
 
-const from = values.from ?? EARLIER_BUILD;
+const from = values.from ?? PREVIOUS_RELEASE;
 const checkout = resolve(join(from, "src/main.ts"));
 const isCommit = !existsSync(checkout) && isInHistory(from);
 if (values.from !== undefined && !isCommit && !existsSync(checkout)) refuse(`${from} is no commit and no checkout`);

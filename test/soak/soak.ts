@@ -130,7 +130,7 @@ async function play(
     run.say(usages.map((usage, node) => `n${node + 1} ${describeUsage(usage)}`).join(" | "));
   }, SAMPLE_MS);
 
-  const workloads = await upgradeUnderLoad(run, options.from);
+  const workloads = await upgradeUnderLoad(run);
   const partSamples = sampleMemoryParts(run);
   let areFaultsOver = false;
   const backups = run.guard("a backup under load", async () => {

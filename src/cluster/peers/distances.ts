@@ -1,6 +1,6 @@
 /**
- * Measures the round trip to each peer. The probe is a question (node-questions.ts), so it needs no leader and no disk,
- * and older builds answer it too. A shorter round trip shows at once, and a longer one after about 2.5 seconds. A rise
+ * Measures the round trip to each peer. The probe is a question (node-questions.ts), so it needs no leader and no disk.
+ * A shorter round trip shows at once, and a longer one after about 2.5 seconds. A rise
  * is ignored while the link may be full, because it is then our own queue. The same probes show whether the link is
  * clogged (link-watch.ts). Main thread only.
  */
