@@ -25,7 +25,9 @@ export async function connect(
     if (/@|:\/\//.test(node)) throw new InvalidArgumentError("nodes are host:port; pass a URL as connect(url)");
     if (!isAddress(node)) throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
-  const settings = settingsOf(options.tls ? { ...options, tls: checkOptions("tls", options.tls) } : options);
+  const settings = settingsOf(
+    typeof options.tls === "object" ? { ...options, tls: checkOptions("tls", options.tls) } : options,
+  );
   // The package's entry imports this file, and a precompiled `open` needs the source of none of these.
   const [{ openSocketChannel }, { RetryingCaller }, { ChannelDatabase }] = await Promise.all([
     import("./transport/open-socket.ts"),

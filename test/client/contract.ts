@@ -82,23 +82,6 @@ function mistakes(newBucket: NewBucket, db: Current): void {
     expect(await bucket.get("k")).toBe("before");
     expect(await db().buckets.count(bucket.name)).toBe(1);
   });
-
-  test("an option that a call does not know is ignored and named, once", async () => {
-    const bucket = db().bucket<number>(await newBucket());
-    const warnings: string[] = [];
-    const listen = (warning: Error): number => warnings.push(warning.message);
-    process.on("warning", listen);
-    const name = `ttl${crypto.randomUUID()}`;
-    await bucket.put("k", 1, { [name]: 5 });
-    await bucket.put("k", 2, { [name]: 5 });
-    for await (const _ of bucket.scan({ [name]: "b" })) break;
-    await Bun.sleep(1);
-    process.off("warning", listen);
-    const said = warnings.filter((text) => text.includes(name));
-    expect(said).toHaveLength(1);
-    expect(said[0]).toContain("ttlMs");
-    expect(await bucket.get("k")).toBe(2);
-  });
 }
 
 function singleKeys(newBucket: NewBucket, db: Current): void {

@@ -1,5 +1,5 @@
-/** A missing variable or a forgotten `await` does not widen a deletion, and an option is obeyed or named in a warning. */
-import { afterAll, describe, expect, spyOn, test } from "bun:test";
+/** A missing variable or a forgotten `await` does not widen a deletion. */
+import { afterAll, describe, expect, test } from "bun:test";
 import { runInNewContext } from "node:vm";
 import { connect } from "../../src/client.ts";
 import { serve } from "../cli/import/served-database.ts";
@@ -12,7 +12,6 @@ afterAll(async () => {
 });
 
 const REFUSED = { code: "INVALID_ARGUMENT", message: expect.stringContaining("nothing was") };
-const spyOnWarnings = () => spyOn(process, "emitWarning").mockImplementation(() => undefined);
 const FILTER = { where: { n: 1 }, scan: true };
 const UNREADABLE = [
   Promise.resolve(FILTER),
@@ -110,36 +109,30 @@ describe.each([
 
     test("pages, loops and counts take undefined options", async () => {
       await within(await newBucket(), async (bucket) => {
-        const query = bucket.find({ where: undefined, prefix: undefined, offset: undefined, userId: undefined });
+        const query = bucket.find({ where: undefined, offset: undefined, userId: undefined });
         expect([(await query).entries.length, (await Array.fromAsync(query)).length]).toEqual([2, 2]);
         expect(await query.count()).toBe(2);
       });
     });
 
-    test("putMany and deleteMany obey a condition without a warning", async () => {
+    test("putMany and deleteMany obey a condition", async () => {
       const plain = await newBucket();
-      using warn = spyOnWarnings();
       await within(plain, async (bucket) => {
         await bucket.putMany([["c", 3]], { ifAbsent: true });
         await expect(bucket.putMany([["a", 0]], { ifAbsent: true })).rejects.toMatchObject({ code: "CONFLICT" });
         await expect(bucket.deleteMany(["a"], { ifValue: 7 })).rejects.toMatchObject({ code: "CONFLICT" });
       });
-      expect([await plain.getMany(["a", "c"]), warn.mock.calls]).toEqual([[{ n: 1 }, 3], []]);
+      expect(await plain.getMany(["a", "c"])).toEqual([{ n: 1 }, 3]);
     });
   });
 
-  test("migrate refuses options that it cannot read, and warns of an undefined filter", async () => {
+  test("migrate refuses options that it cannot read, and an undefined filter", async () => {
     const bucket = await newBucket();
-    using warn = spyOnWarnings();
     const next = ({ n }) => ({ n: n + 10 });
     for (const options of UNREADABLE) await expect(bucket.migrate(next, options)).rejects.toMatchObject(REFUSED);
     expect(await bucket.migrate(next, { after: undefined, onProgress: undefined })).toMatchObject({ changed: 2 });
-    expect(warn.mock.calls).toEqual([]);
-    for (const name of ["where", "prefix"]) {
-      expect(await bucket.migrate(next, { [name]: undefined })).toMatchObject({ changed: 2 });
-      expect(warn.mock.calls.splice(0)).toEqual([[expect.stringContaining(`${name} is undefined`)]]);
-      warn.mockClear();
-    }
+    for (const name of ["where", "prefix"])
+      await expect(bucket.migrate(next, { [name]: undefined })).rejects.toMatchObject(REFUSED);
   });
 
   test("a value of another type than the index gets no advice to create a second index", async () => {
@@ -154,12 +147,9 @@ describe.each([
   });
 });
 
-test("buckets.create warns of a place, except in the description of another bucket", async () => {
-  using warn = spyOnWarnings();
+test("buckets.create refuses a place, except in the description of another bucket", async () => {
   await client.buckets.create("model", { placement: "single", shard: undefined });
-  const { name: _, ...description } = (await client.buckets.list()).find(({ name }) => name === "model");
+  const description = (await client.buckets.list()).find(({ name }) => name === "model");
   await client.buckets.create("copy", description);
-  expect(warn.mock.calls).toEqual([]);
-  await client.buckets.create("placed", { shard: 0 });
-  expect(warn.mock.calls).toEqual([[expect.stringMatching(/'shard'.*buckets\.move/)]]);
+  await expect(client.buckets.create("placed", { shard: 0 })).rejects.toThrow(/'shard'.*buckets\.move/);
 });

@@ -1,23 +1,28 @@
 /** Calls that succeed say what really happened. */
-import { expect, spyOn, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { open } from "../../src/embedded.ts";
 
-test("ifAbsent warns of a bucket that differs from the one asked for", async () => {
+test("ifAbsent rejects a bucket that lacks a promise of the call, and accepts other differences", async () => {
   await using db = await open({ path: ":memory:", logLevel: "silent" });
-  using warn = spyOn(process, "emitWarning").mockImplementation(() => undefined);
   const cases = [
-    [{}, { consistency: "quorum" }, "consistency raft, not quorum"],
-    [{ consistency: "quorum" }, {}, "consistency quorum, not raft"],
-    [{ integrity: "ledger" }, {}, "integrity ledger, not none"],
-    [{}, { placement: "single", history: "1h" }, /history off, not 1.*; placement spread, not single/],
-    [{ consistency: "quorum" }, { consistency: "quorum", replicas: 3 }, /^$/],
-    [{ history: "60m", quotaKeys: 5 }, { history: "1h", durability: "sync" }, /^$/],
+    [{ durability: "os" }, { durability: "interval:10" }, "durability"],
+    [{ durability: "interval:10" }, { durability: "sync" }, "durability"],
+    [{}, { defaultTtl: "1h" }, "defaultTtl"],
+    [{}, { historyMs: 1000 }, "history"],
+    [{}, { changes: true }, "changes"],
+    [{ integrity: "state" }, { integrity: "ledger" }, "integrity"],
+    [
+      { history: "1m", defaultTtl: "2h" },
+      { history: "1h", defaultTtl: "1h", durability: "os", changes: false },
+    ],
+    [{ durability: "interval:50" }, { durability: "interval:10", quotaKeys: 5, placement: "single" }],
+    [{ integrity: "ledger" }, {}],
   ];
-  for (const [at, [first, second, warning]] of cases.entries()) {
+  for (const [at, [first, second, lacking]] of cases.entries()) {
     await db.buckets.create(`b${at}`, first);
-    await db.buckets.create(`b${at}`, { ...second, ifAbsent: true });
-    expect(warn.mock.calls.join()).toMatch(warning);
-    warn.mockClear();
+    const error = await db.buckets.create(`b${at}`, { ...second, ifAbsent: true }).catch((cause) => cause);
+    if (lacking === undefined) expect(error).toBeUndefined();
+    else expect(error).toMatchObject({ code: "BUCKET_EXISTS", message: expect.stringContaining(lacking) });
   }
 });
 

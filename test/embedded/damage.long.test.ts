@@ -30,7 +30,12 @@ async function send(db: EmbeddedDatabase, ...commands: string[][]): Promise<unkn
 async function written(path: string, encryptionKey?: string) {
   const lines: string[] = [];
   const note = (line: string, fields: object) => lines.push(`${line} ${JSON.stringify(fields)}`);
-  const options = { path, shards: 1, encryptionKey, log: { debug() {}, info: note, warn: note, error: note } };
+  const options = {
+    path,
+    shards: 1,
+    ...(encryptionKey && { encryptionKey }),
+    log: { debug() {}, info: note, warn: note, error: note },
+  };
   await using db = await open(options);
   await db.bucket("0").indexes.create("byEmail", UNIQUE);
   await db.bucket("0").putMany(KEYS.map((key) => [key, user(key)]));

@@ -211,13 +211,14 @@ test("a batch of plain puts repeats the steps that were refused for now, and rep
   await using db = await open(MEMORY);
   using _ = refuseWrites(errorResult("OVERLOADED", "not now"), errorResult("QUOTA_EXCEEDED", "never"));
   const bucket = db.bucket("0");
-  const results = await bucket.batch().put("a", 1).put("b", 2).put("c", 3).put("d", "x".repeat(3000)).commit();
+  const batch = bucket.batch().put("a", 1).put("b", 2).put("c", 3).put("d", "x".repeat(3000));
+  const { results } = await batch.commit().catch((cause) => cause);
   const outcomes = results.map((result) => (result.kind === "failed" ? result.error.code : result.version));
   const [a, b, c] = await bucket.getManyVersioned(["a", "b", "c"]);
   expect(outcomes).toEqual([a!.version, "QUOTA_EXCEEDED", c!.version, "TOO_LARGE"]);
   expect(b).toBeUndefined();
-  const aborted = await bucket.batch().put("a", 1).commit({ signal: AbortSignal.abort() });
-  expect(aborted).toMatchObject([{ kind: "failed", error: { code: "CANCELLED" } }]);
+  const aborted = bucket.batch().put("a", 1).commit({ signal: AbortSignal.abort() });
+  await expect(aborted).rejects.toMatchObject({ code: "CANCELLED", retry: "safe", results: [{ kind: "failed" }] });
 });
 
 test("a write is repeated after a temporary refusal, but not after a final or unknown one", async () => {

@@ -1,5 +1,5 @@
 /** Every port sets and shows every row of the table of bucket settings. */
-import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type Database } from "../../src/client.ts";
 import { BUCKET_SETTINGS, type BucketSetting, infoName, UNSET } from "../../src/core/bucket-settings.ts";
 import { decodeWhole } from "../../src/core/bytes/message-fields.ts";
@@ -162,10 +162,9 @@ test("an invalid value changes nothing, and the error names the setting", async 
 });
 
 test("the library says that a fixed setting cannot be changed, and changes the others", async () => {
-  using warn = spyOn(process, "emitWarning").mockImplementation(() => {});
   await client.buckets.create("fixed");
-  await client.buckets.alter("fixed", { placement: "single", quotaKeys: 5 });
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("placement cannot be changed after")]]);
+  await expect(client.buckets.alter("fixed", { placement: "single" })).rejects.toThrow("cannot be changed after");
+  await client.buckets.alter("fixed", { quotaKeys: 5 });
   expect(await client.buckets.list()).toContainEqual({ name: "fixed", durability: "sync", quotaKeys: 5, ...LAYOUT });
 });
 

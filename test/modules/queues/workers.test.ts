@@ -90,10 +90,9 @@ describe("closing", () => {
     resolve();
     await queue.add(null, { id: "a second" });
     await until(() => jobs["a second"], 1);
-    using warnings = spyOn(process, "emitWarning").mockImplementation(() => undefined);
     const event = new Event("abort");
-    await Promise.all(["SIGTERM", 0, null, event, [1], new Error(), { graceMs: 1 }].map(worker.close.bind(worker)));
-    expect(warnings.mock.calls).toEqual([[expect.stringContaining("unknown option 'graceMs'")]]);
+    await Promise.all(["SIGTERM", 0, null, event, [1], new Error()].map(worker.close.bind(worker)));
+    await expect(Promise.try(() => worker.close({ graceMs: 1 }))).rejects.toThrow("no option 'graceMs'");
   });
 
   longTest("a handler that ignores its signal keeps its lease, and may still end its job later", async () => {

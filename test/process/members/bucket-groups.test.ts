@@ -1,5 +1,5 @@
 /** Groups and the first shard of a bucket on real nodes: unique indexes, restores, `ifAbsent`, `doctor` and `bench`. */
-import { afterEach, expect, spyOn, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { join } from "node:path";
 import { connect } from "../../../src/client.ts";
 import { runMain } from "../../cli/run-main.ts";
@@ -73,17 +73,6 @@ test("doctor reports a group that moves have separated, and a restore brings it 
     for (const name of Object.keys(GROUP))
       expect(buckets[name]).toMatchObject({ group: "shop", placement: "single", shard: buckets.a.shard });
   }
-});
-
-test("ifAbsent warns of another group, but not of a bucket without one", async () => {
-  await using node = await start(FOUR_SHARDS);
-  using warn = spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  await node.db.buckets.create("none");
-  await node.db.buckets.create("other", { group: "one" });
-  for (const name of ["none", "other"]) await node.db.buckets.create(name, { group: "two", ifAbsent: true });
-  expect(warn.mock.calls.map(([text]) => String(text))).toEqual([
-    expect.stringContaining("bucket other, which has group one, not two"),
-  ]);
 });
 
 test("bench spreads its scratch bucket", async () => {
