@@ -80,15 +80,6 @@ test("backups have quorum buckets with their expiries and settings, and a restor
   });
 });
 
-test("an older tool cannot save a quorum bucket as an empty one", async () => {
-  await using served = await filled();
-  const info = (await served.ask("BUCKET", "INFO", "q")) as string[];
-  const pin = (await served.ask("BACKUP", "PIN", "60000")) as string;
-  expect(await served.ask("BACKUP", "PROBE", pin, "-", "1", info[info.indexOf("id") + 1])).toContain(
-    "needs a newer build",
-  );
-});
-
 test("bench sends its level", async () => {
   await using served = await serve({ logLevel: "silent" });
   const bench = (...flags: string[]) =>

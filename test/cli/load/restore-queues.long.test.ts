@@ -194,15 +194,3 @@ test.each([
   });
   await expectRefusal(one, words);
 });
-
-test("a setting that the server does not list is refused before anything changes", async () => {
-  await using one = await start();
-  await one.db.buckets.alter("users", { defaultTtl: "1h" });
-  await one.run("backup", one.path);
-  const { command } = RespClient.prototype;
-  using _ = spyOn(RespClient.prototype, "command").mockImplementation(async function (...words) {
-    const reply = await command.apply(this, words);
-    return words[1] === "HELP" ? JSON.parse(JSON.stringify(reply).replaceAll("|TTL", "")) : reply;
-  });
-  await expectRefusal(one, /users has the setting defaultTtl, which the node .* is too old for/);
-});

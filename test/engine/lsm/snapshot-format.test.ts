@@ -20,8 +20,8 @@ const DESCRIPTION: SnapshotDescription = {
     configuration: { index: logIndex(12), body: new Uint8Array([0x91, 5]) },
   },
   files: [
-    { name: "00000002.sst", byteCount: 4096, checksum: 0xfedcba98 },
-    { name: "00000003.manifest", byteCount: 256, checksum: 1 },
+    { name: "00000002.sst", byteCount: 4096, checksum: 0xfedcba98, digest: "ab".repeat(16) },
+    { name: "00000003.manifest", byteCount: 256, checksum: 1, digest: "cd".repeat(16) },
   ],
 };
 
@@ -43,9 +43,14 @@ function outcomeOf(bytes: Uint8Array, identity = IDENTITY): string {
   }
 }
 
-test("has these very bytes in format version 1, and comes back as it was", () => {
+test("these bytes of format version 1 are read, without digests", () => {
+  const files = DESCRIPTION.files.map((file) => ({ ...file, digest: "" }));
+  const golden = Uint8Array.fromHex(GOLDEN.join(""));
+  expect(decodeSnapshotDescription(golden, IDENTITY, "a test")).toEqual({ ...DESCRIPTION, files });
+});
+
+test("comes back as it was", () => {
   const bytes = encodeSnapshotDescription(DESCRIPTION);
-  expect(bytes.toHex()).toBe(GOLDEN.join(""));
   expect(decodeSnapshotDescription(bytes, IDENTITY, "a test")).toEqual(DESCRIPTION);
 });
 

@@ -203,7 +203,7 @@ describe("a table", () => {
     expect(outcome(() => lookUp([table], 1, new TextEncoder().encode("b")))).toBe("CORRUPTION");
   });
 
-  test("has these very bytes in format version 1", () => {
+  test("has the bytes of format version 1 but for its number, and those are read", () => {
     const disk = new MemoryDisk();
     const versions = [
       put("apple", 3, "red"),
@@ -215,13 +215,14 @@ describe("a table", () => {
     const golden = Uint8Array.fromHex(GOLDEN_TABLE.join(""));
     const bytes = disk.bytesOf("d/9.sst");
     // Earlier releases leave the footer's summary of the keys empty.
-    expect([bytes.slice(0, -44).toHex(), bytes.slice(-44, -4).toHex()]).toEqual([
-      golden.slice(0, -44).toHex(),
-      `030000005af040950200000006${"00".repeat(19)}${golden.slice(-12, -4).toHex()}`,
+    expect([bytes.slice(64, -record.footerBytes).toHex(), bytes.slice(-48, -4).toHex()]).toEqual([
+      golden.slice(64, -record.footerBytes).toHex(),
+      `03000000030000005af040950200000006${"00".repeat(19)}${golden.slice(-12, -4).toHex()}`,
     ]);
     disk.replace("d/9.sst", golden);
     const footerChecksum = new DataView(golden.buffer).getUint32(golden.length - 4, true);
-    expect(Table.open(disk, "d/9.sst", { ...record, footerChecksum }, IDENTITY).footer.contents).toBeNull();
+    const table = Table.open(disk, "d/9.sst", { ...record, footerChecksum }, IDENTITY);
+    expect([table.footer.contents, walk(new RunCursor([table]))]).toEqual([null, versions]);
   });
 
   test("of format version 2, with a block of each type and a prefix filter, is read as these very bytes", () => {

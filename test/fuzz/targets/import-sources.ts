@@ -126,6 +126,9 @@ const COMMANDS =
   "DEL z\nZADD z 1 a\nPERSIST z\nDEL s\nXADD s 1-0 a b\nXSETID s 2-0 ENTRIESADDED 2 MAXDELETEDID 0-0\n" +
   "XGROUP CREATE s g 1-0 ENTRIESREAD 1\nXCLAIM s g c 0 1-0 TIME 1 RETRYCOUNT 1 JUSTID FORCE\nPEXPIREAT s 9";
 
+// The first block reserves 4 GiB of addresses for WebAssembly, which must not count as the growth by an input.
+expandSnappy(readerOf(join([1, 0, 7]), fileOf(EMPTY_BYTES), 0));
+
 export const IMPORT_SOURCES: readonly FuzzTarget[] = [
   {
     name: "rdb-file",

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
-import { ZERO_STAMP } from "../../../src/core/stamp.ts";
+import { stampMs, ZERO_STAMP } from "../../../src/core/stamp.ts";
 import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { SET_BUCKET } from "../../../src/record/system/bucket-settings-format.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
@@ -14,6 +14,7 @@ import {
   encodeLock,
   encodeReference,
   lockAnswerIn,
+  MODIFIER_AT_LOCKS,
   WaitPolicy,
   Wanted,
 } from "../../../src/record/system/commit-format.ts";
@@ -21,7 +22,7 @@ import { PIN_MOMENT } from "../../../src/record/system/pin-format.ts";
 import { integerResult, NIL, OK } from "../../../src/record/result.ts";
 import { repair, Replicas } from "../repair/replicas.ts";
 import { LARGE_VALUES, separated } from "../store/separation-kit.ts";
-import { BUCKET, put, ShardHarness } from "../shard-harness.ts";
+import { BUCKET, put, ShardHarness, START_MS } from "../shard-harness.ts";
 
 const STREAM = 7;
 const HOUR_MS = 3_600_000;
@@ -68,6 +69,18 @@ test("a lock and a decision survive flush and restart, and no abort undoes the d
   expect(committed.kind).toBe("written");
   expect(shard.run(finish(1, null, ""), ask(1))).toEqual([OK, committed]);
   expect(shard.get("k")).toBe("new");
+});
+
+test("a decision has the stamp of its locks, but in an old log that of its own command", () => {
+  const stamps = [MODIFIER_AT_LOCKS, 0].map((modifiers) => {
+    using shard = new ShardHarness();
+    const { stamp } = lockAnswerIn(shard.run(lock(1))[0]);
+    const parts = [{ shard: 0, writes: writesOf("new") }];
+    const decision = encodeDecision({ stream: STREAM, sequence: 1, stamp, parts }, null);
+    shard.stamps.pass(10);
+    return stampMs(shard.run({ ...step(CommandType.decideCommit, decision), modifiers })[0].stamp) - START_MS;
+  });
+  expect(stamps).toEqual([0, 10]);
 });
 
 test("a question to the home shard rules out a later decision, or raises the epoch if the lock has yet to come", () => {

@@ -243,7 +243,7 @@ test("frequent elections give one notice, and change no check", () => {
 
 test("memory without headroom gives a notice, and changes no check", () => {
   const MIB = 2 ** 20;
-  const using = (plannedMib: number, usedMib: number, limitBytes: number | undefined, isPlanTooSmall = false) => {
+  const using = (plannedMib: number, usedMib: number, limitBytes: number, isPlanTooSmall = false) => {
     const now = figuresAt(1000);
     now.nodes[1].report.isPlanTooSmall = isPlanTooSmall;
     now.nodes[1].report.memoryUse = { plannedBytes: plannedMib * MIB, anonymousBytes: usedMib * MIB, limitBytes };
@@ -251,10 +251,11 @@ test("memory without headroom gives a notice, and changes no check", () => {
     return noticesOf(now);
   };
   expect(using(512, 500, 768 * MIB)).toEqual([]);
-  expect(using(768, 760, undefined)).toEqual([]);
   expect(using(768, 100, 768 * MIB)).toEqual([expect.stringMatching(/^memory: n2 plans .* at most 512MiB/)]);
   expect(using(0, 700, 768 * MIB)).toEqual([expect.stringMatching(/^memory: n2 uses 700/)]);
-  expect(using(512, 500, undefined, true)).toEqual([expect.stringMatching(/^memory: n2 slows .*\. Raise memoryBytes/)]);
+  expect(using(512, 500, 4096 * MIB, true)).toEqual([
+    expect.stringMatching(/^memory: n2 slows .*\. Raise memoryBytes/),
+  ]);
   expect(using(512, 700, 768 * MIB, true)).toEqual([expect.stringMatching(/^memory: n2 slows .*more memory, and/)]);
 });
 
