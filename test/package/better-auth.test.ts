@@ -74,7 +74,7 @@ test("a sign-in reads as few rows with 50,000 users as with 1,000", () => {
   expect(few.signIn).toBeLessThan(20);
 });
 
-test("deleting a row follows the references to it", () => {
+test("references, duplicates and hooks work as with SQL", () => {
   const { code, errors } = run([BUN, "test", TIMEOUT_OPTION, "./references.suite.ts"], folder, ENVIRONMENT);
   expect({ code, errors }).toMatchObject({ code: 0, errors: expect.not.stringContaining("EnvelopeDB") });
 });

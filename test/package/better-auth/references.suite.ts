@@ -1,7 +1,8 @@
-/** Deletions follow `onDelete`. The official suites do not try that. `bun test` runs this in a project with the package. */
+/** References, duplicates and hooks, which the official suites do not try. `bun test` runs this in a project with the package. */
 import { afterAll, expect, test } from "bun:test";
 import { betterAuth } from "better-auth";
-import { admin, organization, twoFactor } from "better-auth/plugins";
+import { isUniqueViolation } from "@better-auth/core/db/internal";
+import { admin, emailOTP, organization, twoFactor } from "better-auth/plugins";
 import { open } from "envelopedb";
 import { createTables, envelopeAdapter } from "./adapter.ts";
 
@@ -23,7 +24,7 @@ const SCHEMA = {
   alias: { fields: { mail: { type: "string", required: false, references: { model: "user", field: "email" } } } },
 };
 
-async function application(more = {}) {
+async function application(more: object = {}) {
   const db = await open({ path: ":memory:", workers: 0 });
   opened.push(db);
   const password = { hash: async (text) => text, verify: async ({ hash, password }) => hash === password };
@@ -49,7 +50,7 @@ async function application(more = {}) {
   };
   const create = (model, data) => adapter.create({ model, data });
   const counts = (...models) => Promise.all(models.map((model) => adapter.count({ model })));
-  return { auth, adapter, call, signUp, create, counts };
+  return { db, auth, adapter, call, signUp, create, counts };
 }
 
 const withId = (id) => [{ field: "id", value: id }];
@@ -118,4 +119,68 @@ test("deleteMany removes more rows than one of its transactions takes", async ()
   await Promise.all(Array.from({ length: 251 }, add));
   expect(await adapter.deleteMany({ model: "user", where: [{ field: "name", value: "goes" }] })).toBe(250);
   expect(await counts("user", "note")).toEqual([1, 1]);
+});
+
+test("deleteMany removes users whose rows together are too many for one transaction", async () => {
+  const { db, adapter, create, counts } = await application();
+  for (let i = 0; i < 100; i++) {
+    const { id } = await create("user", { name: "goes", email: `${i}@example.com` });
+    const notes = Array.from({ length: 102 }, (_, at) => [`${id}-${at}`, { id: `${id}-${at}`, owner: id }]);
+    await db.bucket("auth-notes").putMany(notes);
+  }
+  expect(await adapter.deleteMany({ model: "user", where: [{ field: "name", value: "goes" }] })).toBe(100);
+  expect(await counts("user", "note")).toEqual([0, 0]);
+});
+
+test("a row cannot refer to a row that is gone, even if both calls run at once", async () => {
+  const { adapter, signUp, create, counts } = await application();
+  const [ann, bob] = [await signUp("ann"), await signUp("bob")];
+  const note = await create("note", { userId: ann.id });
+  const remove = () => adapter.delete({ model: "user", where: withId(bob.id) });
+  await Promise.allSettled([create("note", { userId: bob.id }), remove(), create("note", { userId: bob.id })]);
+  await expect(create("note", { userId: bob.id })).rejects.toThrow("notes.owner refers to no row of people");
+  await expect(create("alias", { mail: "bob@example.com" })).rejects.toThrow("alias.mail");
+  const update = { userId: bob.id };
+  await expect(adapter.update({ model: "note", where: withId(note.id), update })).rejects.toThrow("notes.owner");
+  await adapter.create({ model: "note", data: { id: "root", parentId: "root" }, forceAllowId: true });
+  expect(await counts("user", "note", "alias")).toEqual([1, 2, 0]);
+});
+
+test("Better Auth recognizes a duplicate, so a double click sends a code", async () => {
+  const { adapter, call, create, counts } = await application({
+    plugins: [emailOTP({ async sendVerificationOTP() {} })],
+  });
+  const click = () => call("email-otp/send-verification-otp", "", { email: "ann@example.com", type: "sign-in" });
+  expect((await Promise.all([click(), click(), click()])).map(({ status }) => status)).toEqual([200, 200, 200]);
+  expect(await counts("verification")).toEqual([1]);
+  const ann = { name: "Ann", email: "ann@example.com" };
+  const { id: userId } = await create("user", ann);
+  const session = { id: "s", token: "t", userId, expiresAt: new Date() };
+  const addSession = (data, through = adapter) => through.create({ model: "session", data, forceAllowId: true });
+  await addSession(session);
+  for (const repeat of [
+    () => create("user", ann),
+    () => addSession({ ...session, id: "other" }),
+    () => addSession({ ...session, token: "other" }),
+    () => adapter.transaction((tx) => addSession({ ...session, id: "other" }, tx)),
+  ])
+    expect(await repeat().catch(isUniqueViolation)).toBe(true);
+  expect(await addSession({ ...session, userId: "gone" }).catch(isUniqueViolation)).toBe(false);
+});
+
+test.each([false, "serial", "uuid"])("a user stays logged in with generateId: %p", async (generateId) => {
+  const { call, signUp } = await application({ advanced: { database: { generateId } } });
+  const { cookie } = await signUp("ann");
+  expect(await (await call("get-session", cookie)).json()).toMatchObject({ user: { name: "ann" } });
+});
+
+test("a hook inside the transaction of a sign-up may read and write through db", async () => {
+  const before = async () => {
+    const userCount = await db.bucket("auth-people").count();
+    await db.transaction((tx) => tx.bucket("0").put("earlier users", userCount));
+    await db.bucket("0").increment("sign-ups");
+  };
+  const { db, signUp } = await application({ databaseHooks: { user: { create: { before } } } });
+  await signUp("ann");
+  expect(await db.bucket("0").getMany(["earlier users", "sign-ups"])).toEqual([0, 1]);
 });
