@@ -1,5 +1,5 @@
-/** What protects the data of an application while it changes: migrations, and the warning about erased fields. */
-import { afterEach, expect, spyOn, test } from "bun:test";
+/** What protects the data of an application while it changes: migrations, and loops that write. */
+import { expect, test } from "bun:test";
 import { deserialize, serialize } from "node:v8";
 import { z } from "zod";
 import { DuplicateError, InvalidArgumentError, open, SchemaViolationError } from "../../src/embedded.ts";
@@ -7,38 +7,6 @@ import { longTest } from "../scale.ts";
 
 const keyOf = (i) => `k${String(i).padStart(5, "0")}`;
 const rows = (count, row) => Array.from({ length: count }, (_, i) => [keyOf(i), row(i)]);
-
-let warnings;
-afterEach(() => warnings?.mockRestore());
-
-test("an update that erases a field which its schema does not know warns once for each bucket", async () => {
-  warnings = spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  await using db = await open(":memory:");
-  const texts = () => warnings.mock.calls.map(([text]) => text);
-  const items = z.array(z.object({ at: z.date() }));
-  const Old = z.object({ name: z.string(), items });
-  const known = { name: "Ann", items: [{ at: new Date(0) }] };
-  const rename = (bucket, schema, key) => db.bucket(bucket, { schema }).update(key, (old) => ({ ...old, name: "A" }));
-  for (const name of ["flat", "nested"]) await db.buckets.create(name);
-  await db.bucket("flat").putMany(Object.entries({ known, a: { ...known, plan: "paid" }, b: { ...known, plan: 1 } }));
-  await db.bucket("nested").put("a", { ...known, items: [{ at: new Date(0), price: 5 }] });
-
-  await rename("flat", Old, "known");
-  await rename("flat", Old.loose(), "a");
-  await db.bucket("flat", { schema: Old.loose() }).update("known", ({ name }) => ({ name, items: [] }));
-  await db.bucket("flat", { schema: Old }).get("a");
-  expect(texts()).toEqual([]);
-
-  await rename("flat", Old, "a");
-  await rename("flat", Old, "b");
-  expect(await db.bucket("flat").path("a", "plan")).toBeUndefined();
-  const slow = Old.refine(async () => true);
-  await rename("nested", slow, "a");
-  expect(texts()).toEqual([
-    expect.stringMatching(/\$\.plan of the key "a" in the bucket "flat".*z\.looseObject/),
-    expect.stringContaining("$.items[0].price"),
-  ]);
-});
 
 test("an update works with a value that contains itself, and with a codec that decodes in place", async () => {
   await using db = await open(":memory:");

@@ -63,24 +63,24 @@ export function queries(newBucket: () => Promise<string>, db: () => Database): v
     const all = Array.from({ length: 30 }, (_, n) => n);
     await bucket.putMany(all.map((n) => [`k${n}`, { n, kind: n % 2, deletedAt: [null, undefined, "today"][n % 3] }]));
     const newest = (where) => bucket.find({ where, orderBy: "n", reverse: true });
-    expect((await failure(newest({ deletedAt: null }))).message).toContain('indexes.create("by_n"');
+    expect((await failure(newest({ deletedAt: { exists: false } }))).message).toContain('indexes.create("by_n"');
     await bucket.indexes.create("byN", { fields: { n: "number" } });
     for (const [where, isMatch] of [
-      [{ deletedAt: null }, (n) => n % 3 < 2],
+      [{ deletedAt: { exists: false } }, (n) => n % 3 < 2],
       [{ deletedAt: { exists: false }, kind: { ne: 0 } }, (n) => n % 3 < 2 && n % 2 === 1],
-      [{ deletedAt: { ne: null } }, (n) => n % 3 === 2],
-      [{ $or: [{ deletedAt: null }, { kind: { ne: 1 } }] }, (n) => n % 3 < 2 || n % 2 === 0],
+      [{ deletedAt: { exists: true } }, (n) => n % 3 === 2],
+      [{ $or: [{ deletedAt: { exists: false } }, { kind: { ne: 1 } }] }, (n) => n % 3 < 2 || n % 2 === 0],
     ]) {
       expect((await newest(where)).index).toBe("byN");
       const found = await Array.fromAsync(newest(where), ({ value }) => value.n);
       expect(found).toEqual(all.filter(isMatch).reverse());
     }
     for (const refused of [
-      () => newest({ deletedAt: null, kind: 1 }),
+      () => newest({ deletedAt: { exists: false }, kind: 1 }),
       () => newest({ $not: { kind: { gt: 0 } } }),
-      () => newest({ deletedAt: null }).count(),
-      () => newest({ deletedAt: null }).countBy("n"),
-      () => bucket.find({ where: { deletedAt: null } }),
+      () => newest({ deletedAt: { exists: false } }).count(),
+      () => newest({ deletedAt: { exists: false } }).countBy("n"),
+      () => bucket.find({ where: { deletedAt: { exists: false } } }),
     ])
       expect(await failure(refused())).toBeInstanceOf(NoIndexError);
   });

@@ -135,7 +135,7 @@ export function queryOptions(newBucket: () => Promise<string>, db: () => Databas
     await bucket.indexes.create("byA", { fields: { a: "string" } });
     await bucket.indexes.create("byB", { fields: { b: "string" } });
     expect(await refusal({ where: { $or: [{ a: "x" }, { b: "x" }] } })).toContain("one query for each side");
-    for (const where of [undefined, { c: null }, { c: { contains: "x" } }]) {
+    for (const where of [undefined, { c: { exists: false } }, { c: { contains: "x" } }]) {
       const message = await refusal({ where, orderBy: "a", includeMissing: true });
       expect(message).toContain("includeMissing");
       expect(message).not.toMatch(/indexes.create|each side/);

@@ -1,10 +1,9 @@
-/** No codec stores a value empty without an error or a warning, and correct programs get neither. */
+/** No codec stores a value empty without an error, and correct programs get neither that nor a warning. */
 import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { EventEmitter } from "node:events";
 import { readdirSync, statfsSync, statSync } from "node:fs";
 import { runInNewContext } from "node:vm";
 import { z } from "zod";
-import { strippedField } from "../../src/client/lost-values.ts";
 import { InvalidArgumentError, json, open, structured } from "../../src/embedded.ts";
 
 const CODECS = { json: json(), structured: structured() };
@@ -18,7 +17,6 @@ beforeEach(() => {
 });
 afterEach(() => emitWarning.mockRestore());
 
-/** A process warns once of each class, so every test has its own classes. */
 function subclassOf(Base) {
   const name = `Class${crypto.randomUUID().slice(0, 8)}`;
   return { [name]: class extends Base {} }[name];
@@ -29,7 +27,17 @@ class HttpError extends Error {
   [Symbol.toStringTag] = "HttpError";
 }
 
+class Money {
+  #cents = 5;
+  get cents() {
+    return this.#cents;
+  }
+}
+
 const LOST_BY_BOTH = {
+  "object with only private fields": new Money(),
+  "subclass with only private fields": new (subclassOf(Money))(),
+  "object with only inherited fields": Object.create({ cents: 5 }),
   Promise: Promise.resolve(1),
   "subclass of Promise": subclassOf(Promise).resolve(1),
   Error: new Error("lost"),
@@ -105,13 +113,8 @@ test("a schema that refuses a stored value recommends structured only for dates 
     await expect(db.bucket("0", { codec, schema }).get(key)).rejects.toThrow("coerce the field, or `migrate`");
 });
 
-test("a lost part is stored as before, with one warning for each codec and class", () => {
-  const [First, Second] = [subclassOf(Error), subclassOf(Error)];
-  for (const codec of Object.values(CODECS))
-    for (const Class of [First, Second, First])
-      expect(back(codec, { n: 1, list: [{ error: new Class("lost") }] })).toEqual({ n: 1, list: [{ error: {} }] });
-  const expected = Object.keys(CODECS).flatMap((codec) => [First, Second].map(({ name }) => `${codec} .* ${name}`));
-  expect(warnings()).toEqual(expected.map((pattern) => expect.stringMatching(new RegExp(pattern))));
+test.each(Object.entries(LOST_BY_BOTH))("both codecs refuse a nested %s, and name its place", (_, part) => {
+  for (const codec of Object.values(CODECS)) expect(() => codec.encode({ list: [{ part }] })).toThrow("$.list[0].part");
 });
 
 test.each([
@@ -119,18 +122,27 @@ test.each([
   ["a key of a Map", (part) => new Map([[part, 1]])],
   ["a member of a Set", (part) => new Set([part])],
   ["a field of an instance", (part) => Object.assign(new (subclassOf(Object))(), { part })],
-])("structured warns of a lost part that is %s", (_, around) => {
-  CODECS.structured.encode(around(new (subclassOf(RegExp))("lost")));
-  expect(warnings()).toHaveLength(1);
+])("structured refuses a lost part that is %s", (_, around) => {
+  for (const part of [...Object.values(LOST_BY_STRUCTURED), /lost/, new Float32Array(1), new Date(Number.NaN)])
+    expect(() => CODECS.structured.encode(around(part))).toThrow(InvalidArgumentError);
 });
 
-test.each([Object, Array])("structured warns once that it ignores the toJSON of a subclass of %p", (Base) => {
+test.each([Object, Array])("structured refuses to ignore the toJSON of a subclass of %p", (Base) => {
   const Class = subclassOf(Base);
   Class.prototype.toJSON = () => "text";
   expect(back(CODECS.json, new Class())).toBe("text");
-  expect(warnings()).toEqual([]);
-  for (const value of [new Class(), [new Class()]]) CODECS.structured.encode(value);
-  expect(warnings()).toEqual([expect.stringContaining(`toJSON of a ${Class.name}`)]);
+  for (const value of [new Class(), [new Class()]])
+    expect(() => CODECS.structured.encode(value)).toThrow(InvalidArgumentError);
+});
+
+test("json refuses the dates whose text would sort wrongly, and structured keeps them", () => {
+  const [first, last] = [new Date("0000-01-01T00:00:00.000Z"), new Date("9999-12-31T23:59:59.999Z")];
+  expect(back(CODECS.json, [first, last])).toEqual([first.toJSON(), last.toJSON()]);
+  for (const at of [new Date(first.getTime() - 1), new Date(last.getTime() + 1), new Date(8.64e15)]) {
+    expect(() => CODECS.json.encode({ at })).toThrow("years 0 to 9999 at $.at");
+    expect(back(CODECS.structured, { at })).toEqual({ at });
+  }
+  expect(() => CODECS.json.encode({ at: new Date(Number.NaN) })).toThrow("an invalid Date at $.at");
 });
 
 describe.each(Object.entries(CODECS))("%s", (_, codec) => {
@@ -150,6 +162,11 @@ describe.each(Object.entries(CODECS))("%s", (_, codec) => {
       expect(back(codec, value).message).toBe("kept");
       expect(back(codec, [value])[0].message).toBe("kept");
     }
+    expect(back(codec, [new (subclassOf(Object))(), Object.create(null), runInNewContext("({})")])).toEqual([
+      {},
+      {},
+      {},
+    ]);
     back(codec, [new Date(), new (subclassOf(Date))(), subclassOf(Array).of(1), runInNewContext("[1]")]);
     expect(warnings()).toEqual([]);
   });
@@ -195,7 +212,7 @@ describe.each(Object.entries(CODECS))("%s", (_, codec) => {
 test("structured stores bytes, and the results of the database, without a warning", async () => {
   await using db = await inMemory();
   const bucket = db.bucket("0", { codec: CODECS.structured });
-  await bucket.put("a", [Buffer.from("x"), new Float32Array(1), new (subclassOf(Map))(), new Set([new Date()])]);
+  await bucket.put("a", [Buffer.from("x"), new (subclassOf(Map))(), new Set([new Date()])]);
   await bucket.asHash("hash").set("field", 1);
   await bucket.put("b", [await bucket.getVersioned("a"), await bucket.asHash("hash").getAll()]);
   expect(warnings()).toEqual([]);
@@ -222,12 +239,6 @@ test("with structured, an update whose function returns nothing is refused, and 
   await db.queue("jobs", { codec }).add(undefined);
 });
 
-test("the elements of an array that a schema has filtered are not taken for erased fields", () => {
-  const list = [{ isDone: true }, { text: "open" }];
-  expect(strippedField({ list }, { list: list.slice(1) })).toBeNull();
-  expect(strippedField({ list }, { list: [{}, list[1]] })).toBe(".list[0].isDone");
-});
-
 test("a schema does not turn a promise into its defaults, unless it awaits the promise", async () => {
   await using db = await inMemory();
   await db.buckets.create("counts");
@@ -236,6 +247,12 @@ test("a schema does not turn a promise into its defaults, unless it awaits the p
   for (let i = 0; i < 2; i++) {
     await expect(plain.put("a", Promise.resolve({ n: 1 }))).rejects.toThrow("await it first");
     await plain.put("b", {});
+  }
+  const slow = schema.refine(async () => true);
+  await expect(db.bucket("counts", { schema: slow }).put("a", Promise.resolve({ n: 1 }))).rejects.toThrow("await it");
+  for (const inner of [schema, slow]) {
+    const nested = db.bucket("counts", { schema: z.object({ inner }) });
+    await expect(nested.put("a", { inner: Promise.resolve({ n: 1 }) })).rejects.toThrow("$.inner; await it first");
   }
   await db.bucket("counts", { schema: z.promise(schema) }).put("c", Promise.resolve({ n: 1 }));
   expect(await plain.getMany(["a", "c"])).toEqual([undefined, { n: 1 }]);

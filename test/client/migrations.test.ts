@@ -23,6 +23,7 @@ test("a migration counts the values that have left a unique index", async () => 
   await users.putMany(Object.entries(stored));
   expect(await users.migrate(() => undefined)).toEqual({ scanned: 5, changed: 0, cursor: null });
   await users.indexes.create("byId", { fields: { id: "number" }, unique: true, prefix: "u:" });
+  await users.indexes.create("byText", { fields: { id: "string" }, unique: true, prefix: "u:" });
   const change = ({ id }, key) => ({ "u:removed": {}, "u:kept": { id: 30 } })[key] ?? { id: String(id) };
   expect(await users.migrate(change)).toEqual({ scanned: 5, changed: 5, leftUniqueIndex: 2, cursor: null });
 });

@@ -23,7 +23,7 @@ const shapesOf = (s, oneOf) => ({
   ],
   "arrays of dates": [
     s.array(s.object({ all: s.array(s.date()) })),
-    [{ all: [AT, new Date(0)] }, { all: [new Date(-1e14)] }],
+    [{ all: [AT, new Date(0)] }, { all: [new Date(-1e13)] }],
   ],
   "a record of dates": [s.record(s.string(), s.date()), { "a.b": AT, 0: AT }],
   "a tuple": [s.tuple([s.string(), s.date()]), [TEXT, AT]],

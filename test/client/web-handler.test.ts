@@ -100,7 +100,7 @@ longTest("NO_INDEX names the bucket, and shows an index that answers the query",
   const b = db.bucket("0");
   for (const query of [
     () => b.find({ where: { "address.city": "Linz" } }),
-    () => b.find({ where: { a: null, age: { lt: 5 } }, orderBy: "name" }),
+    () => b.find({ where: { a: { exists: false }, age: { lt: 5 } }, orderBy: "name" }),
     () => b.find({ where: { '["is.on"]': true } }),
     () => b.find({ where: { title: { search: "red" } } }),
     () => b.find({ where: {}, orderBy: "name" }),

@@ -1,4 +1,4 @@
-import { expect, spyOn, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { ConflictError, open } from "../../src/embedded.ts";
 import { longTest, SCALE } from "../scale.ts";
 
@@ -12,14 +12,6 @@ test("ifVersion: null lets one of ten concurrent writers create a key", async ()
   const batch = bucket.batch().check("k", { ifVersion: null }).put("other", 1);
   await expect(batch.commit({ atomic: true })).rejects.toBeInstanceOf(ConflictError);
   await expect(bucket.delete("k", { ifVersion: null })).rejects.toBeInstanceOf(ConflictError);
-});
-
-test("an undefined ifVersion still writes, and is warned of once", async () => {
-  await using db = await open({ path: ":memory:" });
-  using warning = spyOn(process, "emitWarning").mockImplementation(() => {});
-  for (const value of [1, 2]) await db.bucket("0").put("k", value, { ifVersion: undefined });
-  expect(await db.bucket("0").get("k")).toBe(2);
-  expect(warning.mock.calls).toEqual([[expect.stringContaining("?? null")]]);
 });
 
 test("update loses none of many concurrent increments, and keeps the expiry", async () => {
@@ -50,12 +42,7 @@ test("update passes on the error of its function, and ends at its timeout if it 
   expect(await bucket.get("k")).toBe("other");
 });
 
-test("an option beside the prefix of a watch causes a warning", async () => {
-  using warn = spyOn(process, "emitWarning").mockImplementation(() => undefined);
+test("an option beside the prefix of a watch is refused", async () => {
   await using db = await open({ path: ":memory:" });
-  await db.buckets.create("watched", { changes: true });
-  const watch = db.bucket("watched").watch({ prefix: "a", previous: true });
-  await watch.ready;
-  watch.close();
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("'previous'; the options of a watch are its second")]]);
+  expect(() => db.bucket("0").watch({ prefix: "a", previous: true })).toThrow("its second argument");
 });
