@@ -4,7 +4,6 @@ import { encode } from "@msgpack/msgpack";
 import { RestorePoint } from "../../../src/cli/backup/restore-point.ts";
 import { Rounds } from "../../../src/cli/load/rounds.ts";
 import { ClusterLink } from "../../../src/cli/resp/cluster-link.ts";
-import { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { isTimerKey } from "../../../src/record/schedule-format.ts";
 import { bucketOfRow } from "../../../src/tools/backup/saved-buckets.ts";

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
-import { stampMs, ZERO_STAMP } from "../../../src/core/stamp.ts";
+import { stampMs, stampOf, ZERO_STAMP } from "../../../src/core/stamp.ts";
 import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { SET_BUCKET } from "../../../src/record/system/bucket-settings-format.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
@@ -78,7 +78,7 @@ test("a decision has the stamp of its locks, but in an old log that of its own c
     const parts = [{ shard: 0, writes: writesOf("new") }];
     const decision = encodeDecision({ stream: STREAM, sequence: 1, stamp, parts }, null);
     shard.stamps.pass(10);
-    return stampMs(shard.run({ ...step(CommandType.decideCommit, decision), modifiers })[0].stamp) - START_MS;
+    return stampMs(stampOf(shard.run({ ...step(CommandType.decideCommit, decision), modifiers })[0])) - START_MS;
   });
   expect(stamps).toEqual([0, 10]);
 });
