@@ -40,7 +40,7 @@ class _Node:
 
 class Nodes:
     def __init__(self, settings: Settings) -> None:
-        self.topology = Topology([0, 0, 0, [], []])
+        self.topology = Topology([0, 0, 0, [], [], [0, []]])
         self.is_closed = False
         self._settings = settings
         # The list is replaced, never changed, so readers need no lock.
