@@ -157,6 +157,7 @@ test("a transaction over buckets and shards happens whole or not at all", async 
     ask("POST /v1/transactions", { bucket: "2", operations: [...counters, ...more] });
   expect((await transact(guard)).status).toBe(200);
   expect((await transact(guard)).outcome).toBe("409 CONFLICT");
+  expect((await transact({ type: "increment", key: "guard" })).outcome).toBe("422 NOT_AN_INTEGER");
   expect((await transact({ type: "get", bucket: "none", key: "" })).outcome).toBe("404 NO_BUCKET");
   expect((await transact({ type: "get", bucket: "", key: "" })).outcome).toBe("400 INVALID_ARGUMENT");
   for (const { bucket, key } of counters) expect((await ask(`GET /v1/buckets/${bucket}/keys/${key}`)).text).toBe("1");

@@ -76,7 +76,7 @@ export async function operate(
   return outcomeOf(operation, reply as OperationReply);
 }
 
-/** An operation that fails by itself has its error in its outcome. */
+/** In a plain batch, an operation that fails has its error in its outcome. */
 export async function operateAll(caller: Caller, options: BatchOptions): Promise<Outcome[]> {
   const { buckets, isAtomic } = options;
   const [bucket] = buckets;
