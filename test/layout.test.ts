@@ -69,7 +69,7 @@ const ARROWS = listsOf({
   // The composition of a node, and its settings.
   node: "indexing core env record engine raft bridge shard wire cluster server",
   embedded: "indexing core env record wire cluster server client node tools/backup",
-  "embedded.ts": "embedded tools/salvage client.ts env",
+  "embedded.ts": "embedded tools/salvage client.ts client/known-options.ts env",
   "main.ts": "cli",
   workers: "core env bridge shard engine sim node",
 });

@@ -3,7 +3,7 @@ import { isAddress } from "../core/address.ts";
 import { optionsOfUrl } from "./transport/connect-url.ts";
 import type { Database } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
-import { checkedList } from "./keys.ts";
+import { checkedDuration, checkedList } from "./keys.ts";
 import { checkOptions, mergedOptions } from "./known-options.ts";
 import { type ConnectOptions, settingsOf } from "./settings.ts";
 
@@ -20,14 +20,14 @@ export async function connect(
 ): Promise<Database> {
   const isUrl = typeof target === "string" || target instanceof URL;
   const options = isUrl ? optionsOfUrl(String(target), mergedOptions({}, more)) : mergedOptions(target, more);
+  checkOptions("connect", options);
+  checkedDuration(options.sessionTtlMs ?? 0, "sessionTtlMs");
   for (const node of checkedList(options.nodes, "nodes")) {
     // Such a text may have a password, so the error does not quote it.
     if (/@|:\/\//.test(node)) throw new InvalidArgumentError("nodes are host:port; pass a URL as connect(url)");
     if (!isAddress(node)) throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
-  const settings = settingsOf(
-    typeof options.tls === "object" ? { ...options, tls: checkOptions("tls", options.tls) } : options,
-  );
+  const settings = settingsOf(options.tls ? { ...options, tls: checkOptions("tls", options.tls) } : options);
   // The package's entry imports this file, and a precompiled `open` needs the source of none of these.
   const [{ openSocketChannel }, { RetryingCaller }, { ChannelDatabase }] = await Promise.all([
     import("./transport/open-socket.ts"),

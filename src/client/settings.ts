@@ -3,8 +3,6 @@ import { captured } from "./captured.ts";
 import { TIMER_MS_MAX } from "../core/text/units.ts";
 import type { ReadMode, TrustOptions } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
-import { checkedDuration } from "./keys.ts";
-import { checkOptions } from "./known-options.ts";
 import { type TrustState, trustStateOf } from "./integrity/trust.ts";
 
 export interface TlsOptions {
@@ -75,7 +73,6 @@ export const DEFAULTS = {
 
 /** Throws INVALID_ARGUMENT for invalid options. */
 export function settingsOf(options: ConnectOptions): Settings {
-  checkOptions("connect", options);
   const hasOwnLimit = options.pendingMax !== undefined || options.pendingBytesMax !== undefined;
   const trust = trustStateOf(options);
   const given = captured({ ...options });
@@ -95,7 +92,6 @@ export function settingsOf(options: ConnectOptions): Settings {
   if (!Number.isSafeInteger(settings.waitingMax) || settings.waitingMax < 0) {
     throw new InvalidArgumentError("waitingMax is a whole number from 0");
   }
-  checkedDuration(settings.sessionTtlMs, "sessionTtlMs");
   for (const name of ["timeoutMs", "connectTimeoutMs", "silenceMs"] as const) refuseEndless(name, settings[name]);
   return settings;
 }

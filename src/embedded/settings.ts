@@ -5,6 +5,7 @@
 import { availableParallelism } from "node:os";
 import { resolve } from "node:path";
 import { InvalidArgumentError } from "../client/errors.ts";
+import { checkOptions } from "../client/known-options.ts";
 import { type ConnectOptions, type Settings, settingsOf } from "../client/settings.ts";
 import { IDENTITY_FILE } from "../cluster/members/identity-format.ts";
 import { leastArenaBytes } from "../core/arena-bytes.ts";
@@ -103,7 +104,7 @@ function inMemory(settings: NodeSettings, isMemtableSizeGiven: boolean): NodeSet
 
 /** Throws INVALID_ARGUMENT. */
 export function clientSettings(options: DatabaseOptions): Settings {
-  const settings = settingsOf({ ...CLIENT_DEFAULTS, ...only(options, CLIENT_SETTINGS) });
+  const settings = settingsOf(checkOptions("connect", { ...CLIENT_DEFAULTS, ...only(options, CLIENT_SETTINGS) }));
   settings.trust.keys ??= "own";
   return settings;
 }
