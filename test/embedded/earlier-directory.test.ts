@@ -4,12 +4,15 @@
  * The bucket `emptied` got a key before and after a FLUSHDB.
  */
 import { expect, test } from "bun:test";
-import { join } from "node:path";
+import { cpSync, readFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { decodeIdentity } from "../../src/cluster/members/identity-format.ts";
 import { cli, contents, serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { LONG_OPEN_TIMEOUTS } from "../long-timeouts.ts";
 import { counted } from "../modules/search/query/counted-steps.ts";
 import { longTest } from "../scale.ts";
+import { until } from "../until.ts";
 
 const WRITTEN = ["{log}", "{table}"].flatMap((tag) =>
   ["count=7", "expiring=e@7258118400000", `long=${"v".repeat(5000)}`, "renamed=ab"].map((line) => tag + line),
@@ -196,4 +199,24 @@ test("a directory from before groups keeps its spread bucket, and begins a new o
   await database.buckets.create("grouped", { group: "app" });
   const places = Object.fromEntries((await database.buckets.list()).map((bucket) => [bucket.name, bucket]));
   expect(places).toMatchObject({ orders: { width: 4 }, fresh: { width: 1 }, grouped: { group: "app", shard: 0 } });
+});
+
+test("a directory from before the cluster's number of replicas stores that of the settings", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-2613755.tar.gz")).bytes()).extract(path);
+  const stored = () => decodeIdentity(readFileSync(join(path, "node.meta")), path).members.replicationFactor;
+  expect(stored()).toBeUndefined();
+  await using _server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
+  await until(() => stored() === 3);
+});
+
+test("a log without limits is replayed with the longest value of its time, whatever the setting is now", async () => {
+  using directory = temporaryDirectory();
+  const [path, killed] = ["data", "killed"].map((name) => join(directory.path, name));
+  await using first = await serve({ path, valueBytesMax: 2 ** 20, ...LONG_OPEN_TIMEOUTS });
+  await first.ask("SETRANGE", "k", "199999", "v");
+  cpSync(path, killed, { recursive: true, filter: (file) => !basename(file).startsWith("LOCK") });
+  await using second = await serve({ path: killed, valueBytesMax: 2 ** 16, ...LONG_OPEN_TIMEOUTS });
+  expect(await second.ask("STRLEN", "k")).toBe("200000");
 });

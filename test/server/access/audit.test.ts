@@ -376,3 +376,13 @@ test("nor do refused connections: beyond fifty a minute they are counted", async
   expect(written.at(-2)).toContain("450 lines left out");
   expect(written.at(-1)).toContain('"outcome":"peer port: later"');
 });
+
+test("a line of an earlier version after newer ones does not hide a missing start", () => {
+  const first = encodeAuditLine(AUDIT_START, 0, event("one"));
+  const second = encodeAuditLine(first.head, 0, event("two"));
+  const third = encodeAuditLine({ ...second.head, first: undefined }, 0, event("three"));
+  const chain = new AuditChain();
+  chain.follow("audit.log", Buffer.concat([second.line, third.line]));
+  chain.finish();
+  expect(chain.breaks).toMatchObject([{ what: "lines 1 to 1 are missing before it" }]);
+});

@@ -1,6 +1,7 @@
 /** The steps of a two-phase commit in one shard, in the orders that lost and late messages cause. */
 import { expect, test } from "bun:test";
 import { EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { companionIdsOf } from "../../../src/core/companions.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { stampMs, stampOf, ZERO_STAMP } from "../../../src/core/stamp.ts";
 import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
@@ -167,4 +168,22 @@ test("the pin of an archive keeps no replaced locks, decisions or heads of feeds
   shard.maintain("compact");
   // Versions and changes; the settings, the pin, the last decision and the head.
   expect(shard.stats().tableEntries).toBe(2 * 50 + 4);
+});
+
+test("a value that expires between a commit and its finish was replaced in time, but not in an old log", () => {
+  const feedKeyCounts = [MODIFIER_AT_LOCKS, 0].map((modifiers) => {
+    using shard = new ShardHarness();
+    shard.run(keep(0), put("k", "old", { expiryMs: START_MS + 5 }), lock(1));
+    const stamp = shard.stamps.next();
+    shard.stamps.pass(10);
+    shard.run({ ...finish(1, stamp, "new"), modifiers });
+    let count = 0;
+    for (const bucket of companionIdsOf(BUCKET)) {
+      using walk = shard.shard.reader.iterate({ bucket, prefix: EMPTY_BYTES, low: EMPTY_BYTES, high: null }, null);
+      for (walk.first(); walk.valid; walk.next()) count += 1;
+    }
+    return count;
+  });
+  // The further change is the expiry.
+  expect(feedKeyCounts[1]).toBe(feedKeyCounts[0] + 1);
 });

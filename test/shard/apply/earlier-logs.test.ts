@@ -10,6 +10,8 @@ import { bytesOfString, EMPTY_BYTES, text } from "../../../src/core/bytes/bytes.
 import { pageSpaceOf } from "../../../src/core/companions.ts";
 import { SESSION_BUCKET } from "../../../src/core/ids.ts";
 import { MemoryDisk } from "../../../src/env/disk/memory-disk.ts";
+import { runCall } from "../../../src/keys/collections/commands.ts";
+import { newStore, ROWS } from "../../keys/collections/memory-store.ts";
 import { BUCKET, ShardHarness } from "../shard-harness.ts";
 
 const LOGS = JSON.parse(text(Bun.gunzipSync(readFileSync(`${import.meta.dir}/earlier-logs.json.gz`))));
@@ -35,5 +37,25 @@ test.each(LOGS.map(({ commit, what, steps }) => [commit, what, steps]))(
       harness.run({ ...command, key: bytesOfString(key), value: bytesOfString(value), once: { session: 7, sequence } });
       expect({ line, stored: checksumOf(harness) }).toEqual({ line, stored });
     }
+  },
+);
+
+// Only the deletion of a page shows this, and a checksum of the present keys does not see one.
+test.each(["xgroup|delconsumer delconsumer s g ann", "xgroup|destroy destroy s g"])(
+  "the old row of %s leaves the seen page",
+  (line) => {
+    const args = line.split(" ");
+    const old = ROWS.get(args[0]);
+    const deletesPage = [old, old.successor].map((row) => {
+      const store = newStore();
+      store.run("xgroup create s g 0 MKSTREAM");
+      runCall(store, {
+        row: ROWS.get("xgroup|createconsumer").successor,
+        args: ["", "createconsumer", "s", "g", "ann"],
+      });
+      runCall(store, { row, args });
+      return [...store.pages.values()].includes(null);
+    });
+    expect(deletesPage).toEqual([false, true]);
   },
 );

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { tableKeyOf } from "../../../src/engine/sstable/key-ranges.ts";
+import { mayHaveBucket } from "../../../src/engine/sstable/table-contents.ts";
 import { Losses } from "../../../src/shard/repair/losses.ts";
 
 const footer = { contents: null, smallest: tableKeyOf(1, utf8("a")), largest: tableKeyOf(3, utf8("z")) };
@@ -23,4 +24,8 @@ test("it is spared only if all buckets in its range are gone", () => {
 test("newer versions never prove that its lost keys are hidden", () => {
   const check = lossesWith([], true).suffice({ table, lost: [{ footer }], keys: [] }, undefined);
   expect(check.next()).toEqual({ done: true, value: false });
+});
+
+test("it may hold any bucket", () => {
+  expect(mayHaveBucket(null, 7)).toBe(true);
 });
