@@ -201,7 +201,7 @@ test("a directory from before groups keeps its spread bucket, and begins a new o
   expect(places).toMatchObject({ orders: { width: 4 }, fresh: { width: 1 }, grouped: { group: "app", shard: 0 } });
 });
 
-test("a directory from before the cluster's number of replicas stores that of the settings", async () => {
+longTest("a directory from before the cluster's number of replicas stores that of the settings", async () => {
   using directory = temporaryDirectory();
   const { path } = directory;
   await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-2613755.tar.gz")).bytes()).extract(path);

@@ -53,7 +53,7 @@ test("any bytes decode, or count as absent", () => {
       expect(format.decodeDefinition(bytes)?.attempts ?? 0).toBeNumber();
       expect(format.decodeProgress(bytes)?.firstDueMs ?? 0).toBeNumber();
       expect(format.timerOf(key).dueMs).toBeWithin(0, 2 ** 48);
-      expect(decodeListCursor(key)).toEqual({ after: key, bounds: null });
+      expect(() => decodeListCursor(key)).toThrow("not from a list of jobs");
     }),
   );
 });

@@ -30,8 +30,8 @@ const PAGE_BYTES = 256 * 1024;
 /** So many collections are read at once, so that small ones do not wait for each other's round trips. */
 export const COLLECTIONS_AHEAD = 32;
 export const REPLACED = "it was replaced or deleted while it was read";
-/** The refusals of HPEXPIRETIME by a server whose fields cannot expire. */
-const LACKS_COMMAND = /unknown command|are no command|do not know this command/;
+/** The refusal of HPEXPIRETIME by a Redis whose fields cannot expire. */
+const LACKS_COMMAND = /unknown command/;
 const READS_TOO_MUCH = /^the command reads more than/;
 
 /** A reply in the shape of RESP2. A string has one character for each byte, and a number is its text. */

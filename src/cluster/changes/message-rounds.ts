@@ -43,7 +43,7 @@ export class MessageRounds {
       this.#asked.add(id);
       questions.ask(id, PROBE_TOPIC, null, ({ problem }) => {
         this.#asked.delete(id);
-        // No node serves the topic, so an answer counts as `outdated`. So does a peer that is too old for questions.
+        // No node serves the topic, so an answer counts as `outdated`.
         if (problem !== "outdated") return;
         this.#answered.set(id, round);
         this.askPeers();

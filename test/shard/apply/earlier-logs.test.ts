@@ -11,7 +11,7 @@ import { pageSpaceOf } from "../../../src/core/companions.ts";
 import { SESSION_BUCKET } from "../../../src/core/ids.ts";
 import { MemoryDisk } from "../../../src/env/disk/memory-disk.ts";
 import { runCall } from "../../../src/keys/collections/commands.ts";
-import { newStore, ROWS } from "../../keys/collections/memory-store.ts";
+import { newStore, ROWS, times } from "../../keys/collections/memory-store.ts";
 import { BUCKET, ShardHarness } from "../shard-harness.ts";
 
 const LOGS = JSON.parse(text(Bun.gunzipSync(readFileSync(`${import.meta.dir}/earlier-logs.json.gz`))));
@@ -59,3 +59,13 @@ test.each(["xgroup|delconsumer delconsumer s g ann", "xgroup|destroy destroy s g
     expect(deletesPage).toEqual([false, true]);
   },
 );
+
+// The pages differ only in a tree of three levels, which is too large for the golden logs.
+test("SORT STORE of a long list has the pages of ada229a1", () => {
+  const store = newStore({ rules: 0 });
+  store.run(["rpush", "l", ...times(3000, (i) => `${i}`.padEnd(200, "."))]);
+  store.run("sort l ALPHA STORE t");
+  const hash = new Bun.CryptoHasher("sha256");
+  for (const name of [...store.pages.keys()].sort()) hash.update(name).update(store.pages.get(name));
+  expect(hash.digest("hex").slice(0, 12)).toBe("5371ddeb9cfb");
+});

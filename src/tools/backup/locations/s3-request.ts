@@ -81,11 +81,7 @@ async function signed(
   const { method, query = {}, body = EMPTY_BYTES } = request;
   const { protocol, hostname, host } = endpoint;
   const path = `${endpoint.pathname.replace(/\/+$/, "")}/${escapeUriPath(request.path)}`;
-  const ofUpload = method === "PUT" && {
-    "content-md5": createHash("md5").update(body).digest("base64"),
-    "content-length": String(body.length),
-    "content-type": "application/octet-stream",
-  };
+  const md5 = method === "PUT" && { "content-md5": createHash("md5").update(body).digest("base64") };
   const credentials = { accessKeyId, secretAccessKey, sessionToken };
   const sha256 = Hash.bind(null, "sha256");
   // Unlike other services, S3 signs the path as it is sent.
@@ -97,9 +93,13 @@ async function signed(
     path,
     query,
     body,
-    headers: { host, ...ofUpload },
+    headers: { host, ...md5 },
   });
   const search = buildQueryString(query);
   const url = `${endpoint.origin}${path}${search === "" ? "" : `?${search}`}`;
-  return { url, headers: { ...headers, "accept-encoding": "identity" } };
+  const ofBody = method === "PUT" && {
+    "content-length": String(body.length),
+    "content-type": "application/octet-stream",
+  };
+  return { url, headers: { ...headers, ...ofBody, "accept-encoding": "identity" } };
 }
