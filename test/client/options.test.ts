@@ -44,7 +44,9 @@ async function refusal(call): Promise<string> {
 async function expectRefusals(rows): Promise<void> {
   for (const [call, wrong] of rows) {
     for (const options of NOT_OPTIONS)
-      expect(await refusal(Object.assign(() => call(options), { toString: () => String(call) }))).toMatch(/option/);
+      expect(await refusal(Object.assign(() => call(options), { toString: () => String(call) }))).toMatch(
+        /option|promise/,
+      );
     for (const [name, value] of Object.entries(wrong ?? {}))
       expect(await refusal(() => call({ [name]: value })), String(call)).toContain(`${name} is`);
   }

@@ -86,7 +86,7 @@ test("reads of a missing bucket, of a long key and of a closed database fail", a
   expect(bucket.getSync("k".repeat(64))).toBeUndefined();
   expect(() => bucket.getSync("k".repeat(65))).toThrow(edb.TooLargeError);
   for (const key of ["\ud800", 5, null]) expect(() => bucket.getSync(key as never)).toThrow(edb.InvalidArgumentError);
-  await expect(db.bucket("b", { read: "newest" as never }).get("k")).rejects.toThrow("linearizable");
+  expect(() => db.bucket("b", { read: "newest" as never })).toThrow("linearizable");
   await db.buckets.drop("b");
   await expectReadsToFail(bucket, edb.NoBucketError);
   await expect(bucket.putMany([["k", 1]])).rejects.toBeInstanceOf(edb.NoBucketError);
