@@ -57,11 +57,11 @@ async function install(name: string, directory: string): Promise<Driver[]> {
   return drivers;
 }
 
-function scenarioOf(file: string, { name, settings, steps }): Scenario {
+function scenarioOf(file: string, { name, settings, except, steps }): Scenario {
   const run = async (call: Call) => {
     for (const { op, ...fields } of steps) await (op === "sleep" ? Bun.sleep(fields.ms) : call(op, fields));
   };
-  return { name: `${basename(file, ".json")}: ${name}`, settings, run };
+  return { name: `${basename(file, ".json")}: ${name}`, settings, except, run };
 }
 
 /** Connects the client "main". The function that it returns fills in that client and the bucket. */
@@ -162,7 +162,7 @@ async function judgeAll(names: readonly string[], directory: string): Promise<vo
     const calm = [...cases, ...SCENARIOS.filter(({ kills }) => !kills)];
     await Promise.all(
       drivers.map(async (driver) => {
-        for (const scenario of calm) await play(driver, stage, scenario);
+        for (const scenario of calm) if (!scenario.except?.includes(driver.name)) await play(driver, stage, scenario);
       }),
     );
     for (const driver of drivers) {

@@ -76,7 +76,9 @@ export class Runner {
   async expect({ ok, error, ...rest }: Step, variables: Variables = new Map()) {
     const step = substituted(rest, variables) as Step;
     const result = await this.send(step);
-    const expected = Array.isArray(error) ? { error: { code: error[0], retry: error[1] } } : { ok };
+    const expected = Array.isArray(error)
+      ? { error: { code: error[0], retry: error[1], ...(error[2] && { results: error[2] }) } }
+      : { ok };
     if (ok === undefined && error === undefined ? "ok" in result : matches(expected, result, variables))
       return result.ok;
     const [sent, wanted, got] = [step, expected, result].map((value) => stringify(value).slice(0, 1_000));

@@ -13,6 +13,8 @@ export type Call = (op: string, fields?: Record<string, unknown>) => Promise<nev
 export interface Scenario {
   readonly name: string;
   readonly settings?: Record<string, string>;
+  /** The languages that lack its call. */
+  readonly except?: readonly string[];
   /** It kills nodes, so it runs alone, on another cluster than the other tests. */
   readonly kills?: true;
   run(call: Call, stage: Stage, bucket: string): Promise<void>;
@@ -193,6 +195,18 @@ export const SCENARIOS: readonly Scenario[] = [
   queriesGoToLeader("a single bucket", { placement: "single" }, 1),
   queriesGoToLeader("a bucket of width 1", {}, 1),
   queriesGoToLeader("a database with one shard", {}, 4, 1),
+  {
+    name: "a loop yields a key once, although it moves the value ahead in the index",
+    async run(call, stage, bucket) {
+      await stage.db.bucket(bucket).putMany(upTo(300).map((price) => [`k${price}`, { price }]));
+      await call("createIndex", { name: "price", fields: [["price", "number"]] });
+      const met = await call("find", { where: { price: { gt: 0 } }, rewrite: { price: 1_000 } });
+      assert.deepEqual(
+        met.map(({ value }) => value.price),
+        upTo(300),
+      );
+    },
+  },
   {
     name: "a client believes the leader that most nodes name, and of equals the latest",
     async run(call, stage) {

@@ -58,6 +58,9 @@ func (t target) batch(ctx context.Context, ops []operation) ([]wire.Reply, *Erro
 	}
 	r := &request{kind: wire.Batch, effect: ops[0].effect, answers: []wire.Type{wire.Results}, bucket: t.name, key: ops[0].key}
 	mode, isAtomic := t.modeOf(r), r.effect == writes
+	if isAtomic {
+		t.db.written.add(t.name, 1)
+	}
 	r.fields = []any{0, t.name, mode.code, mode.staleMs, &r.once, isAtomic, list, isAtomic, optional(t.level)}
 	reply, err := t.outside(ctx, "batches", r)
 	if err != nil {
@@ -181,9 +184,8 @@ func (b *Batch[K, V]) check(isAtomic bool) *Error {
 	return nil
 }
 
-// Commit executes the steps atomically, across any shards. If a condition fails, nothing is written and the error is
-// [ErrConflict]. A step that fails otherwise, such as an increment of text, has its error in its result, and the
-// other steps take effect.
+// Commit executes the steps atomically, across any shards. If a step fails, nothing is written. The error of a
+// condition that does not hold is [ErrConflict].
 func (b *Batch[K, V]) Commit(ctx context.Context) ([]Result, error) {
 	if err := b.check(true); err != nil || len(b.ops) == 0 {
 		return nil, err.orNil()
@@ -199,9 +201,9 @@ func (b *Batch[K, V]) Commit(ctx context.Context) ([]Result, error) {
 	return results, nil
 }
 
-// Send executes each step as a call of its own: those on one key in order, and the others concurrently. Its error is
-// only that of an invalid argument, so look at the Err of each result. After a step has timed out, the steps that have
-// not started fail with [RetrySafe].
+// Send executes each step as a call of its own: those on one key in order, and the others concurrently. A condition
+// that does not hold is only the Err of its result. If a step fails otherwise, Send returns all results and an error.
+// After a step has timed out, the steps that have not started fail with [RetrySafe].
 func (b *Batch[K, V]) Send(ctx context.Context) ([]Result, error) {
 	if err := b.check(false); err != nil || len(b.ops) == 0 {
 		return nil, err.orNil()
@@ -222,7 +224,28 @@ func (b *Batch[K, V]) Send(ctx context.Context) ([]Result, error) {
 			}
 		}
 	})
-	return results, nil
+	return results, errorOfSteps(results).orNil()
+}
+
+// errorOfSteps reports a step with an unknown outcome before any other.
+func errorOfSteps(results []Result) *Error {
+	var cause *Error
+	step, doneCount := 0, 0
+	for i, result := range results {
+		if err, isFailed := result.Err.(*Error); !isFailed {
+			doneCount++
+		} else if err.Code != ErrConflict && (cause == nil || cause.Retry != RetryUnknown && err.Retry == RetryUnknown) {
+			step, cause = i, err
+		}
+	}
+	if cause == nil {
+		return nil
+	}
+	retry := cause.Retry
+	if retry == RetrySafe && doneCount > 0 {
+		retry = RetryUnknown
+	}
+	return failure(cause.Code, retry, "%d of %d steps are done; step %d: %s", doneCount, len(results), step, cause.Message)
 }
 
 func resultOf(reply *wire.Reply, err *Error) Result {

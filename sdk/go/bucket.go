@@ -122,6 +122,9 @@ func (t target) operate(ctx context.Context, op operation) (*wire.Reply, *Error)
 	if op.err != nil {
 		return nil, op.err
 	}
+	if op.effect == writes {
+		t.db.written.add(t.name, 1)
+	}
 	if t.tx != nil {
 		return t.tx.step(ctx, t.name, op)
 	}

@@ -101,6 +101,7 @@ type DB struct {
 	txSlots  chan struct{}
 	lastTx   atomic.Int64
 	calls    openCalls
+	written  writeCounts
 	closing  sync.Once
 }
 

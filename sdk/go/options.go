@@ -84,10 +84,14 @@ type Expiry struct {
 // KeepTTL keeps the expiry that the key has. A put without it removes the expiry.
 func KeepTTL() Expiry { return Expiry{fields: []any{1}} }
 
-// TTL lets the key expire after a positive time, which is rounded up to milliseconds.
+// TTL lets the key expire after at least a millisecond. The time is rounded up to milliseconds.
 func TTL(ttl time.Duration) Expiry {
-	if ttl <= 0 {
-		return Expiry{err: invalid("a TTL must be positive, and this one is %v", ttl)}
+	if ttl < time.Millisecond {
+		return Expiry{err: invalid("a TTL is at least 1ms, and this one is %v; give a unit, as in 60 * time.Second", ttl)}
+	}
+	// These are the milliseconds from 1970 to the years 2020 to 2049.
+	if ms := ttl.Milliseconds(); ms > 1.6e12 && ms < 2.5e12 {
+		return Expiry{err: invalid("a TTL of %v looks like a time; use ExpiresAt", ttl)}
 	}
 	return Expiry{fields: []any{2, (ttl - 1).Milliseconds() + 1}}
 }
@@ -96,6 +100,10 @@ func TTL(ttl time.Duration) Expiry {
 func ExpiresAt(at time.Time) Expiry {
 	if at.UnixMilli() < 1 {
 		return Expiry{err: invalid("an expiry must be after 1970, and this one is %v", at)}
+	}
+	// These are the seconds from 1970 to the years 2001 to 2286.
+	if ms := at.UnixMilli(); ms > 1e9 && ms < 1e10 {
+		return Expiry{err: invalid("the expiry %v looks like seconds that were taken for milliseconds; use time.Unix", at)}
 	}
 	return Expiry{fields: []any{3, at.UnixMilli()}}
 }

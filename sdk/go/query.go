@@ -3,6 +3,8 @@
 package envelopedb
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -10,6 +12,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"envelopedb/internal/wire"
@@ -21,6 +24,8 @@ const (
 	pageEntriesMax   = 2048
 	indexPollMax     = 500 * time.Millisecond
 	indexReady       = 2
+	// A loop remembers so many keys until its client writes to the bucket, and then all further ones.
+	unwrittenKeysMax = 10_000
 )
 
 // Where maps the paths of fields to values or to conditions, all of which must hold:
@@ -39,7 +44,7 @@ type Query[K Key] struct {
 	Limit int `json:"limit,omitempty"`
 	// After is a cursor from FindPage.
 	After string `json:"after,omitempty"`
-	// Prefix finds only keys that begin with its bytes.
+	// Prefix finds only keys that begin with it. A tuple matches whole parts.
 	Prefix K `json:"-"`
 	// Index names the only index that may be used.
 	Index string `json:"index,omitempty"`
@@ -50,7 +55,7 @@ type Query[K Key] struct {
 
 // query sends a request whose last fields are options and prefixes.
 func (b Bucket[K, V]) query(ctx context.Context, r *request, options any, prefix K) (*wire.Reply, *Error) {
-	text, jsonErr := json.Marshal(options)
+	text, jsonErr := JSON[any]{}.Encode(options)
 	if jsonErr != nil {
 		return nil, invalid("the options are not JSON: %w", jsonErr)
 	}
@@ -61,10 +66,59 @@ func (b Bucket[K, V]) query(ctx context.Context, r *request, options any, prefix
 	prefixes := []any{}
 	if len(stored) > 0 {
 		prefixes = append(prefixes, stored)
+		if isTuple[K]() {
+			// The node then matches only whole parts.
+			if text = text[:len(text)-1]; len(text) > 1 {
+				text = append(text, ',')
+			}
+			text = append(text, `"prefix":true}`...)
+		}
+	}
+	// The JSON shows a nil of any type, and in any kind of map or struct.
+	var sent struct{ Where any }
+	if bytes.Contains(text, []byte("null")) && json.Unmarshal(text, &sent) == nil {
+		if err := refuseNil(sent.Where); err != nil {
+			return nil, err
+		}
 	}
 	r.fields = append(r.fields, string(text), prefixes)
 	r.bucket, r.scope = b.name, wholeBucket
 	return b.outside(ctx, "queries or indexes", r)
+}
+
+// refuseNil keeps a missing parameter from finding the values that lack a token.
+func refuseNil(where any) (err *Error) {
+	parts, _ := where.([]any)
+	for _, part := range parts {
+		err = cmp.Or(err, refuseNil(part))
+	}
+	conditions, _ := where.(map[string]any)
+	for name, given := range conditions {
+		operators, _ := given.(map[string]any)
+		isNil := func(operator string) bool { operand, has := operators[operator]; return has && operand == nil }
+		if name == "$and" || name == "$or" || name == "$not" {
+			err = cmp.Or(err, refuseNil(given))
+		} else if given == nil || isNil("eq") || isNil("ne") {
+			return invalid(`the condition on %.64s is nil; write Where{"exists": false} to find values without it, or true for the others`, name)
+		}
+	}
+	return err
+}
+
+// writeCounts has the number of a client's writes to each bucket.
+type writeCounts struct {
+	mutex sync.Mutex
+	of    map[string]int
+}
+
+func (w *writeCounts) add(bucket string, count int) int {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	if w.of == nil {
+		w.of = map[string]int{}
+	}
+	w.of[bucket] += count
+	return w.of[bucket]
 }
 
 func (b Bucket[K, V]) find(ctx context.Context, q Query[K]) (*wire.Reply, *Error) {
@@ -79,12 +133,21 @@ func (b Bucket[K, V]) Find(ctx context.Context, query Query[K]) iter.Seq2[Entry[
 		if left == 0 {
 			left = math.MaxInt
 		}
+		// A value that this client moves ahead in the index would be met again.
+		seen, writeCount := map[string]bool{}, b.db.written.add(b.name, 0)
 		for size := firstPageEntries; ; size = min(2*size, pageEntriesMax) {
 			q.Limit = min(left, size)
 			page, err := b.find(ctx, q)
 			if err != nil {
 				yield(Entry[K, V]{}, err)
 				return
+			}
+			page.Entries = slices.DeleteFunc(page.Entries, func(one wire.Entry) bool { return seen[string(one.Key)] })
+			if len(seen) >= unwrittenKeysMax && writeCount == b.db.written.add(b.name, 0) {
+				clear(seen)
+			}
+			for _, one := range page.Entries {
+				seen[string(one.Key)] = true
 			}
 			if left -= len(page.Entries); !b.yieldAll(page.Entries, q.KeysOnly, yield) || page.Text == "" || left <= 0 {
 				return

@@ -51,9 +51,12 @@ function optionsOf(step) {
   });
 }
 
-async function entries(step, iterable) {
+async function entries(step, iterable, bucket) {
   const all = [];
-  for await (const entry of iterable) if (all.push(entryOut(step, entry)) === step.take) break;
+  for await (const entry of iterable) {
+    if (step.rewrite) await bucket.put(entry.keyBytes, step.rewrite);
+    if (all.push(entryOut(step, entry)) === step.take) break;
+  }
   return all;
 }
 
@@ -64,10 +67,12 @@ async function batch(step, bucket) {
     else if (one.op === "increment") batch.increment(keyIn(one.key), BigInt(one.by));
     else batch[one.op](keyIn(one.key), optionsOf(one));
   }
-  return (await batch.commit({ atomic: step.atomic, ...optionsOf(step) })).map((result) => {
-    if (result.kind === "failed") return { error: result.error.code };
-    return result.kind === "number" ? String(result.value) : (result.existed ?? null);
-  });
+  return (await batch.commit({ atomic: step.atomic, ...optionsOf(step) })).map(resultOut);
+}
+
+function resultOut(result) {
+  if (result.kind === "failed") return { error: result.error.code };
+  return result.kind === "number" ? String(result.value) : (result.existed ?? null);
 }
 
 async function transaction(step, db) {
@@ -77,7 +82,7 @@ async function transaction(step, db) {
     const results = [];
     for (const one of step.steps) {
       results.push((await execute(one, tx)) ?? null);
-      if (step.interfere && attempts === 1 && results.length === 1) await execute(step.interfere, db);
+      if (step.interfere && attempts === 1 && results.length === 1) await tx.outside(() => execute(step.interfere, db));
     }
     if (step.fail) throw OWN_ERROR;
     return { attempts, results };
@@ -111,7 +116,7 @@ const ON_CLIENT = {
     clients.set(client, await connect(defined({ nodes, user, password, token, tls, trust, timeoutMs })));
   },
   close: (_, db) => db.close(),
-  createBucket: (step, db) => db.buckets.create(step.bucket, step.settings),
+  createBucket: (step, db) => db.buckets.create(step.bucket, { ...step.settings, ifAbsent: step.ifAbsent }),
   dropBucket: (step, db) => db.buckets.drop(step.bucket),
   emptyBucket: (step, db) => db.buckets.empty(step.bucket),
   listBuckets: async (_, db) => (await db.buckets.list()).map(({ name }) => name),
@@ -157,7 +162,7 @@ const ON_BUCKET = {
   async createIndex({ name, fields, unique }, bucket) {
     await bucket.indexes.create(name, defined({ fields: Object.fromEntries(fields), unique }));
   },
-  find: (step, bucket) => entries(step, bucket.find(optionsOf(step))),
+  find: (step, bucket) => entries(step, bucket.find(optionsOf(step)), bucket),
   async nearest(step, bucket) {
     const hits = await bucket.nearest(step.field, step.vector, { k: step.k, ...optionsOf(step) });
     return hits.map((hit) => ({ ...entryOut(step, hit), distance: hit.distance }));
@@ -180,8 +185,8 @@ for await (const line of console) {
     console.log(JSON.stringify({ ok: (await execute(step, clients.get(step.client))) ?? null }));
   } catch (cause) {
     if (!(cause instanceof EnvelopeError || cause instanceof ProofError)) throw cause;
-    const { code = "PROOF", retry = "never", message } = cause;
-    console.log(JSON.stringify({ error: { code, retry, message } }));
+    const { code = "PROOF", retry = "never", message, results } = cause;
+    console.log(JSON.stringify({ error: { code, retry, message, results: results?.map(resultOut) } }));
   }
 }
 process.exit(0);

@@ -91,10 +91,12 @@ def write(step: Step, target: Any) -> Any:
     return getattr(target, step["op"])(key_in(step["key"]), *more, **options(step))
 
 
-async def entries(step: Step, iterator: AsyncIterator[Any]) -> list[Step]:
+async def entries(step: Step, iterator: AsyncIterator[Any], bucket: Any) -> list[Step]:
     taken = []
     async for entry in iterator:
         taken.append(entry_out(step, entry))
+        if "rewrite" in step:
+            await bucket.put(entry.key_bytes, step["rewrite"])
         if len(taken) == step.get("take"):
             break
     return taken
@@ -164,7 +166,7 @@ async def on_bucket(step: Step, bucket: Any) -> Any:
                 write({"codec": step.get("codec"), **one}, batch)
             return result_out(await batch.commit(atomic=step["atomic"]))
         case "scan" | "find":
-            return await entries(step, getattr(bucket, step["op"])(**options(step)))
+            return await entries(step, getattr(bucket, step["op"])(**options(step)), bucket)
         case "count":
             return await bucket.count(**options(step))
         case "watch":
@@ -189,7 +191,7 @@ async def execute(step: Step) -> Any:
         case "close":
             return await db.close()
         case "createBucket":
-            return await db.create_bucket(step["bucket"], **step.get("settings", {}))
+            return await db.create_bucket(step["bucket"], exist_ok="ifAbsent" in step, **step.get("settings", {}))
         case "dropBucket":
             return await db.drop_bucket(step["bucket"])
         case "emptyBucket":
@@ -223,7 +225,8 @@ async def main() -> None:
         try:
             result = {"ok": await execute(json.loads(line))}
         except EnvelopeError as error:
-            result = {"error": {"code": error.code, "retry": error.retry, "message": str(error)}}
+            results = result_out(error.results)
+            result = {"error": {"code": error.code, "retry": error.retry, "message": str(error), "results": results}}
         except ProofError as error:
             result = {"error": {"code": "PROOF", "retry": "never", "message": str(error)}}
         print(json.dumps(result), flush=True)

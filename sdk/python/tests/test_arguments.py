@@ -3,6 +3,7 @@
 import asyncio
 import copy
 import inspect
+from datetime import timedelta
 from unittest import mock
 
 import pytest
@@ -81,3 +82,29 @@ def test_the_first_errors_name_their_remedy(db, bucket):
 def test_a_missing_group_is_not_taken_for_a_name(db, group):
     with pytest.raises(errors.InvalidArgumentError, match="group is a name"):
         db.create_bucket("no-group", group=group)
+
+
+def test_a_missing_prefix_and_a_text_as_flag_are_refused(db, bucket):
+    calls = [
+        lambda: list(bucket.find(prefix=None, scan=True)),
+        lambda: bucket.nearest("v", [1], prefix=None),
+        lambda: bucket.create_index("n", {"n": "number"}, prefix=None),
+        lambda: bucket.watch(prefix=None),
+        lambda: bucket.put("k", 1, keep_ttl="false"),
+        lambda: bucket.batch().put("k", 1).commit(atomic="false"),
+        lambda: db.drop_bucket(bucket.name, force="false"),
+        lambda: bucket.put("k", 1, ttl=timedelta(seconds=1_800_000_000)),
+    ]
+    for call in calls:
+        with pytest.raises(errors.InvalidArgumentError):
+            call()
+    bucket.create_index("n", {"n": "number"}, prefix=("tenant",))
+    bucket.watch(None).close()
+    assert bucket.count() == 0
+
+
+def test_keys_of_a_dict_that_become_the_same_text_are_refused(bucket):
+    with pytest.raises(errors.InvalidArgumentError, match="same text"):
+        bucket.put("k", [{1: "a", "1": "b"}])
+    bucket.put("k", {1: {"1": None}})
+    assert bucket.get("k") == {"1": {"1": None}}

@@ -137,7 +137,9 @@ def test_a_batch_sends_nothing_more_after_a_timeout(node, bucket):
         batch.put(("k", i), i)
     node.process.send_signal(signal.SIGSTOP)
     try:
-        results = batch.commit()
+        with pytest.raises(errors.DeadlineExceededError) as failed:
+            batch.commit()
+        results = failed.value.results
     finally:
         node.process.send_signal(signal.SIGCONT)
     assert {error.code for error in results} == {"DEADLINE_EXCEEDED"}

@@ -218,8 +218,12 @@ async fn batch(bucket: &Bucket<Chosen>, step: &Value) -> Result<Value> {
             _ => batch.push(bucket.increment(key, text(&one["by"]).parse().unwrap())),
         };
     }
+    Ok(results_out(&batch.await?))
+}
+
+fn results_out(results: &[Result<Answer>]) -> Value {
     let failed = |error: Error| json!({ "error": error.code_name() });
-    Ok(batch.await?.into_iter().map(|one| one.map_or_else(failed, |answer| answer_out(answer, &Value::Null))).collect())
+    results.iter().cloned().map(|one| one.map_or_else(failed, |answer| answer_out(answer, &Value::Null))).collect()
 }
 
 async fn on_bucket(db: &Database, step: &Value) -> Result<Value> {
@@ -250,10 +254,20 @@ async fn on_bucket(db: &Database, step: &Value) -> Result<Value> {
                 "orderBy" => find.order_by(text(given)),
                 "reverse" => find.reverse(),
                 "limit" => find.limit(given.as_u64().unwrap()),
-                "prefix" => find.prefix(key(given)?),
+                "prefix" => with_key!(given, |key| find.prefix(key)),
                 "scan" => find.allow_scan(),
             };
-            entries(step, find.entries()).await?
+            let (bucket, value) = (bucket.with_codec::<Json>(), step["rewrite"].clone());
+            let rewritten = find.entries().and_then(move |entry: Entry<Vec<u8>>| {
+                let put = (!value.is_null()).then(|| bucket.put(&entry.key, &value));
+                async move {
+                    if let Some(put) = put {
+                        put.await?;
+                    }
+                    Ok(entry)
+                }
+            });
+            entries(step, rewritten.boxed()).await?
         }
         "nearest" => {
             let vector: Vec<_> = list(&step["vector"]).iter().map(|number| number.as_f64().unwrap() as f32).collect();
@@ -330,7 +344,9 @@ impl Runner {
             "close" => db.close().await,
             "createBucket" => {
                 let settings = step["settings"].as_object().into_iter().flatten();
-                settings.fold(db.create_bucket(bucket()), |all, (name, value)| all.set(name, text(value))).await?
+                let create =
+                    with_options!(db.create_bucket(bucket()), step, |all, given| "ifAbsent" => all.if_absent(),);
+                settings.fold(create, |all, (name, value)| all.set(name, text(value))).await?
             }
             "dropBucket" => db.drop_bucket(bucket()).await?,
             "emptyBucket" => db.empty_bucket(bucket()).await?,
@@ -385,7 +401,8 @@ async fn main() {
             Ok(result) => json!({ "ok": result }),
             Err(error) => {
                 let retry = format!("{:?}", error.retry()).to_lowercase();
-                json!({ "error": { "code": error.code_name(), "retry": retry, "message": error.message() } })
+                let results = results_out(error.results());
+                json!({ "error": { "code": error.code_name(), "retry": retry, "message": error.message(), "results": results } })
             }
         };
         println!("{result}");

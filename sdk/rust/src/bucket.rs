@@ -107,6 +107,9 @@ impl Target {
     }
 
     pub async fn operate(&self, operation: &Operation) -> Result<Reply> {
+        if operation.code != operation::GET {
+            self.db.caller.count_writes(&self.name, 1);
+        }
         if let Some(transaction) = &self.transaction {
             return Box::pin(transaction.step(&self.name, operation)).await;
         }

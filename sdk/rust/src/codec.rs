@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::finite::Finite;
 use crate::{Code, Error, Key, Result, Retry};
 
 /// A codec that can store a `T`.
@@ -17,13 +18,18 @@ pub trait Decode<T> {
     fn decode(stored: Vec<u8>) -> Result<T>;
 }
 
-/// The default codec, which stores any type of serde as JSON. Like serde_json, it writes NaN and infinity as null.
+/// The default codec, which stores any type of serde as JSON. It refuses NaN and infinity.
 #[derive(Debug)]
 pub enum Json {}
 
 impl<T: Serialize + ?Sized> Encode<T> for Json {
     fn encode(value: &T) -> Result<Vec<u8>> {
-        serde_json::to_vec(value).map_err(|cause| Error::invalid(format!("JSON cannot hold the value: {cause}")))
+        let refusal = |cause| Error::invalid(format!("JSON cannot hold the value: {cause}"));
+        let stored = serde_json::to_vec(value).map_err(refusal)?;
+        if stored.windows(4).any(|text| text == b"null") {
+            value.serialize(Finite).map_err(refusal)?;
+        }
+        Ok(stored)
     }
 }
 

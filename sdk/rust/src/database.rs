@@ -124,7 +124,8 @@ impl BucketSettings {
         self
     }
 
-    /// Accepts an existing bucket as it is, unless it lacks the requested `integrity`.
+    /// Accepts an existing bucket as it is, unless it lacks a requested durability, default expiry, history, change feed
+    /// or integrity.
     pub fn if_absent(self) -> Self {
         Self { may_exist: true, ..self }
     }
@@ -142,15 +143,31 @@ impl IntoFuture for BucketSettings {
                 Err(error) if may_exist && error.code() == Code::BucketExists => error,
                 outcome => return outcome,
             };
-            // A program that asks for a ledger must not write into a plain bucket.
-            let wanted = settings.iter().rfind(|(name, _)| name == "integrity").map(|(_, value)| value.to_lowercase());
-            let Some(wanted) = wanted.filter(|wanted| wanted != "none") else { return Ok(()) };
-            let fits = |info: &BucketInfo| info.name == name && info.settings.get("integrity") == Some(&wanted);
-            if db.list_buckets().await?.iter().any(fits) {
+            let buckets = if settings.is_empty() { Vec::new() } else { db.list_buckets().await? };
+            let Some(found) = buckets.iter().find(|info| info.name == name) else { return Ok(()) };
+            let Some((lacking, _)) = settings.iter().find(|(name, text)| !is_kept(name, &text.to_lowercase(), found))
+            else {
                 return Ok(());
-            }
+            };
+            let advice =
+                if lacking == "integrity" { "copy its keys into a new bucket" } else { "call alter_bucket first" };
             let retry = exists.retry();
-            Err(exists.restated(retry, format!("the bucket {name} exists without integrity {wanted}")))
+            Err(exists.restated(retry, format!("the bucket {name} exists without this {lacking}; {advice}")))
         }))
+    }
+}
+
+/// False if the bucket lacks a setting whose absence a program would not notice. Lengths of time may differ.
+fn is_kept(name: &str, asked: &str, found: &BucketInfo) -> bool {
+    let has = found.settings.get(name).map(String::as_str);
+    let rank = |text: &str| ["sync", "interval", "os"].iter().position(|level| text.starts_with(level));
+    match name {
+        "durability" => rank(asked).is_none_or(|asked| has.and_then(rank) <= Some(asked)),
+        "integrity" => asked == "none" || has == Some(asked),
+        "defaultTtl" | "history" | "changes" => {
+            has.is_some()
+                || !(matches!(asked, "on" | "true" | "yes") || asked.contains(|digit| matches!(digit, '1'..='9')))
+        }
+        _ => true,
     }
 }

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::Answer;
+
 /// The result of every call.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -80,12 +82,13 @@ pub struct Error {
     retry: Retry,
     message: String,
     other_name: Option<Box<str>>,
+    results: Vec<Result<Answer>>,
 }
 
 impl Error {
     /// Creates an error, for example in a codec or a token function.
     pub fn new(code: Code, retry: Retry, message: impl Into<String>) -> Self {
-        Self { code, retry, message: message.into(), other_name: None }
+        Self { code, retry, message: message.into(), other_name: None, results: Vec::new() }
     }
 
     /// The cause.
@@ -107,6 +110,25 @@ impl Error {
     /// The explanation for people. Its words may change.
     pub fn message(&self) -> &str {
         &self.message
+    }
+
+    /// The results of all steps, if a step of a plain batch has failed. It is empty for any other error.
+    pub fn results(&self) -> &[Result<Answer>] {
+        &self.results
+    }
+
+    /// A condition that does not hold is a result. A step with an unknown outcome is reported before any other.
+    pub(crate) fn check_steps(results: Vec<Result<Answer>>) -> Result<Vec<Result<Answer>>> {
+        let errors = results.iter().enumerate().filter_map(|(step, result)| Some((step, result.as_ref().err()?)));
+        let failures = errors.clone().filter(|(_, error)| error.code != Code::Conflict);
+        let Some((step, cause)) = failures.min_by_key(|(_, error)| error.retry != Retry::Unknown) else {
+            return Ok(results);
+        };
+        let done = results.len() - errors.count();
+        let retry = if cause.retry == Retry::Safe && done > 0 { Retry::Unknown } else { cause.retry };
+        let message = format!("{done} of {} steps are done; step {step}: {}", results.len(), cause.message);
+        let error = cause.clone().restated(retry, message);
+        Err(Self { results, ..error })
     }
 
     pub(crate) fn of_node(name: &str, message: &str, advice: u64) -> Self {

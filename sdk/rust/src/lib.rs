@@ -25,6 +25,7 @@ mod codec;
 mod connect;
 mod database;
 mod error;
+mod finite;
 mod key;
 mod proof;
 mod query;

@@ -406,7 +406,9 @@ async fn errors_name_their_cause_and_a_closed_client_ends_its_watches() {
     assert_eq!(fate(bucket.put("k", &1).expires_at(UNIX_EPOCH).await).0, Code::InvalidArgument);
     assert_eq!(fate(bucket.batch().push(db.bucket("other").delete("k")).await).0, Code::InvalidArgument);
     let hasty = bucket.with_timeout(Duration::from_millis(300));
-    let results = hasty.batch().push(bucket.delete("k")).push(bucket.delete("k")).await.unwrap();
+    let error = hasty.batch().push(bucket.delete("k")).push(bucket.delete("k")).await.unwrap_err();
+    assert_eq!(error.retry(), Retry::Unknown);
+    let results = error.results().to_vec();
     assert_eq!(Vec::from_iter(results.into_iter().map(|result| fate(result).1)), [Retry::Unknown, Retry::Safe]);
     assert_eq!(node.requests(request::OPERATION).len(), 4);
     let mut watch = bucket.watch::<u8>("k").await.unwrap();
@@ -420,5 +422,19 @@ fn the_first_errors_name_their_remedy() {
         [("NO_BUCKET", "create_bucket"), ("BUCKET_EXISTS", "if_absent"), ("INVALID_ARGUMENT", "alter_bucket")]
     {
         assert!(crate::Error::of_node(code, "its setting `changes` is off", 3).message().contains(remedy));
+    }
+}
+
+#[test]
+fn json_refuses_a_number_that_it_would_store_as_null() {
+    #[derive(serde::Serialize)]
+    struct Reading {
+        values: Vec<Option<f32>>,
+        id: u128,
+    }
+    let encode = |value| Json::encode(&Reading { values: vec![None, Some(value)], id: 1 });
+    assert_eq!(encode(1.5).unwrap(), br#"{"values":[null,1.5],"id":1}"#);
+    for value in [f32::NAN, f32::INFINITY] {
+        assert_eq!(encode(value).unwrap_err().code(), Code::InvalidArgument);
     }
 }

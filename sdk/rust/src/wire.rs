@@ -346,12 +346,19 @@ pub fn milliseconds(duration: Duration) -> u64 {
 }
 
 pub fn expiry_after(ttl: Duration) -> Result<Body> {
-    if ttl.is_zero() { Err(Error::invalid("a ttl is above 0")) } else { Ok(body![2_u8, milliseconds(ttl)]) }
+    match milliseconds(ttl) {
+        0 => Err(Error::invalid("a ttl is above 0")),
+        // These are the milliseconds from 1970 to the years 2020 to 2049.
+        1_600_000_000_001..2_500_000_000_000 => Err(Error::invalid("the ttl looks like a time; give a SystemTime")),
+        ms => Ok(body![2_u8, ms]),
+    }
 }
 
 pub fn expiry_at(time: SystemTime) -> Result<Body> {
     match milliseconds(time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()) {
         0 => Err(Error::invalid("an expiry is after 1970")),
+        // These are the seconds from 1970 to the years 2001 to 2286.
+        1_000_000_001..10_000_000_000 => Err(Error::invalid("the expiry looks like seconds; use Duration::from_secs")),
         ms => Ok(body![3_u8, ms]),
     }
 }

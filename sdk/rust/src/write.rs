@@ -147,9 +147,11 @@ impl<K: Conditional, C> Write<K, C> {
     }
 }
 
-/// The last of these calls sets the expiry.
+/// A put takes one expiry.
 impl<C> Write<Put, C> {
     fn expiring(mut self, expiry: Result<Body>) -> Self {
+        let is_second = self.draft.expiry.is_some();
+        let expiry = if is_second { Err(Error::invalid("a put takes one expiry, not several")) } else { expiry };
         self.draft.expiry = Some(self.draft.flaw.note(expiry));
         self
     }
@@ -197,7 +199,8 @@ fn version_of(answer: Reply) -> Result<Option<u64>> {
 
 /// Writes to one bucket that are sent together. Await it to get the result of each, in their order.
 ///
-/// A write that fails alone has its error as its result. The writes of one key take effect in their order.
+/// A condition that does not hold is the result of its write. Any other error fails the batch, and has all
+/// [`results`](Error::results). The writes of one key take effect in their order.
 /// After a timeout, the remaining writes are not sent.
 #[derive(Debug)]
 #[must_use = "nothing is sent until this is awaited"]
@@ -222,7 +225,7 @@ impl Batch {
         self
     }
 
-    /// Makes the batch one transaction. If a condition fails, the whole batch fails, and nothing is written.
+    /// Makes the batch one transaction. If a write or a condition fails, the whole batch fails, and nothing is written.
     pub fn atomic(self) -> Self {
         Self { is_atomic: true, ..self }
     }
@@ -232,6 +235,7 @@ impl Batch {
         flaw.check()?;
         let mut outcomes = Vec::new();
         if is_atomic && let Some(first) = operations.first() {
+            target.db.caller.count_writes(&target.name, 1);
             let rest = body![true, Body::of(operations.iter().map(Operation::body)), false];
             let results = target.write(request::BATCH, &first.key, rest).await?.expect(reply::RESULTS)?.results()?;
             if results.len() != operations.len() {
@@ -251,7 +255,8 @@ impl Batch {
                 outcomes.resize_with(operations.len(), || Err(Error::too_late(false, None)));
             }
         }
-        Ok(outcomes.into_iter().map(|outcome| Answer::read(outcome?, 0)).collect())
+        let results = outcomes.into_iter().map(|outcome| Answer::read(outcome?, 0)).collect();
+        if is_atomic { Ok(results) } else { Error::check_steps(results) }
     }
 }
 

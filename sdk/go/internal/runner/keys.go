@@ -81,7 +81,16 @@ func onBucket[K edb.Key, V any](ctx context.Context, s step, b edb.Bucket[K, V])
 		return nil, b.CreateIndex(ctx, s.Name, edb.Index[K]{Fields: fieldsOf(s), Unique: s.Unique})
 	case "find":
 		query := edb.Query[K]{Where: s.Where, OrderBy: s.OrderBy, Reverse: s.Reverse, Limit: s.Limit, Prefix: prefix, Scan: s.Scan}
-		return entries(s, b.Find(ctx, query))
+		return entries(s, func(yield func(edb.Entry[K, V], error) bool) {
+			for entry, err := range b.Find(ctx, query) {
+				if err == nil && s.Rewrite != nil {
+					_, err = b.Put(ctx, entry.Key, valueIn[V](s.Rewrite))
+				}
+				if !yield(entry, err) {
+					return
+				}
+			}
+		})
 	case "nearest":
 		hits, err := b.Nearest(ctx, s.Field, s.Vector, edb.NearestOptions[K]{K: s.K, Where: s.Where})
 		list := []object{}

@@ -30,7 +30,7 @@ type step struct {
 	Where                                                                     edb.Where
 	Key, Prefix, Start, End                                                   any
 	List                                                                      []any
-	Value, IfValue                                                            json.RawMessage
+	Value, IfValue, Rewrite                                                   json.RawMessage
 	Fields                                                                    [][2]json.RawMessage
 	Vector                                                                    []float32
 	Steps                                                                     []step
@@ -73,7 +73,7 @@ func main() {
 		ok, err := execute(context.Background(), s, nil)
 		result := object{"ok": ok}
 		if failure := new(edb.Error); errors.As(err, &failure) {
-			result = object{"error": object{"code": string(failure.Code), "retry": failure.Retry, "message": failure.Message}}
+			result = object{"error": object{"code": string(failure.Code), "retry": failure.Retry, "message": failure.Message, "results": ok}}
 		} else {
 			must(0, err)
 		}

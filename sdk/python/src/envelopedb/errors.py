@@ -16,6 +16,8 @@ class EnvelopeError(Exception):
 
     code: str
     retry: Retry = "never"
+    results: "list[bool | int | EnvelopeError | None] | None" = None
+    """The results of all steps, if a step of a plain batch has failed."""
 
     def __init__(self, message: str, retry: Retry | None = None) -> None:
         super().__init__(message)

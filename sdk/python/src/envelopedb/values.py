@@ -1,6 +1,7 @@
 """Codecs, which convert values to bytes and back, and the records that calls return."""
 
 import json
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -28,9 +29,20 @@ _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(","
 _DECODER = json.JSONDecoder(parse_constant=_refuse)
 
 
+_CONVERTED_NAME = re.compile(r'"(?:-?\d[\d.e+-]*|true|false|null)":')
+
+
+def _refuse_repeats(pairs: list[tuple[str, Any]]) -> None:
+    if len(dict(pairs)) < len(pairs):
+        raise ValueError('two keys of a dict have the same text, as 1 and "1" have')
+
+
 def _encode_json(value: Any) -> bytes:
     try:
-        return _ENCODER.encode(value).encode()
+        text = _ENCODER.encode(value)
+        if _CONVERTED_NAME.search(text):
+            json.loads(text, object_pairs_hook=_refuse_repeats)
+        return text.encode()
     except (TypeError, ValueError, RecursionError) as cause:
         raise InvalidArgumentError(f"JSON cannot hold the value: {cause}") from cause
 

@@ -51,6 +51,7 @@ pub struct Caller {
     opening: tokio::sync::Mutex<()>,
     /// The place of each bucket, with the time at which it is asked for again.
     places: Mutex<HashMap<String, (Option<Place>, Instant)>>,
+    write_counts: Mutex<HashMap<String, u64>>,
 }
 
 impl Drop for Caller {
@@ -61,8 +62,13 @@ impl Drop for Caller {
 
 impl Caller {
     pub fn new(dial: Dial, is_exactly_once: bool) -> Arc<Self> {
-        let (calls, sessions, opening, places) = Default::default();
-        Arc::new(Self { nodes: Nodes::new(dial), calls, is_exactly_once, sessions, opening, places })
+        let (calls, sessions, opening, places, write_counts) = Default::default();
+        Arc::new(Self { nodes: Nodes::new(dial), calls, is_exactly_once, sessions, opening, places, write_counts })
+    }
+
+    /// Adds to the number of this client's writes to a bucket, and returns the sum.
+    pub fn count_writes(&self, bucket: &str, more: u64) -> u64 {
+        *lock(&self.write_counts).entry(bucket.into()).and_modify(|count| *count += more).or_insert(more)
     }
 
     /// Performs a request that any node may answer.

@@ -13,6 +13,7 @@ from .. import _wire as wire
 from .._arguments import Condition, Duration, Level, Operation, PutOptions, Range, Read, Terms
 from .._routes import Scope
 from ..errors import (
+    ConflictError,
     DuplicateError,
     EnvelopeError,
     InvalidArgumentError,
@@ -34,6 +35,8 @@ StepResult = bool | int | EnvelopeError | None
 
 _SCAN_CREDITS, _WATCH_CREDITS = 2, 32
 _FIND_PAGE_ENTRIES = 256
+_UNWRITTEN_KEYS_MAX = 10_000
+"""A loop remembers so many keys until its client writes to the bucket, and then all further ones."""
 _INDEX_READY, _INDEX_POLL_MAX = 2, 0.5
 _EVENT_TYPES: dict[int, Literal["put", "delete", "expire"]] = {1: "put", 2: "delete", 3: "expire"}
 
@@ -54,6 +57,7 @@ class Bucket(Keys[T]):
     def _call(self, operation: Operation) -> Call:
         terms, key = self._terms, operation[1]
         if operation[0] != wire.GET:
+            self._caller.write_counts[self.name] += 1
             fields = [self.name, 1, 0, None, operation, operation[0] == wire.PUT, terms.level]
             return Call(self._caller, Effect.WRITE, wire.OPERATION, fields, terms.timeout, self.name, key)
         if not (terms.needs_leader or operation[2] or self._caller.is_quorum(self.name)):
@@ -121,7 +125,7 @@ class Bucket(Keys[T]):
 
     @runtime.eager
     async def watch(
-        self, key: Key | None = None, *, prefix: Key | None = None, since: str | None = None, previous: bool = False
+        self, key: Key | None = None, *, prefix: Key = b"", since: str | None = None, previous: bool = False
     ) -> "Watch[T]":
         """Follows the changes of a key, or of a prefix, from now or after the token `since`."""
         watch = Watch(self, key, prefix, since, previous)
@@ -140,7 +144,7 @@ class Bucket(Keys[T]):
         fields: Mapping[str, str | Mapping[str, Any]],
         *,
         unique: bool = False,
-        prefix: Key | None = None,
+        prefix: Key = b"",
         wait: bool = True,
     ) -> None:
         """Creates an index of these paths and types, and waits until it is built. An equal index is no error."""
@@ -175,19 +179,25 @@ class Bucket(Keys[T]):
         order_by: str | None = None,
         reverse: bool = False,
         limit: int | None = None,
-        prefix: Key | None = None,
+        prefix: Key = b"",
         index: str | None = None,
         scan: bool = False,
     ) -> AsyncIterator[Entry[T]]:
         """Yields the entries whose JSON values match. With `scan`, it reads all keys if no index fits."""
         left = 2**53 if limit is None else arguments.whole("limit", limit, 0, 2**53)
         options = {"where": where, "order_by": order_by, "reverse": reverse, "index": index, "scan": scan}
-        cursor = None
+        cursor, write_count = None, self._caller.write_counts[self.name]
+        # A value that this client moves ahead in the index would be met again.
+        seen: set[bytes] = set()
         while left > 0:
             query = arguments.query(prefix, **options, limit=min(left, _FIND_PAGE_ENTRIES), after=cursor)
             entries, cursor = (await self._ask(wire.FIND, query, wire.FOUND))[:2]
+            entries = [fields for fields in entries if fields[0] not in seen]
             left = 0 if cursor is None else left - len(entries)
+            if len(seen) >= _UNWRITTEN_KEYS_MAX and write_count == self._caller.write_counts[self.name]:
+                seen.clear()
             for fields in entries:
+                seen.add(fields[0])
                 yield self._entry(fields)
 
     @runtime.eager
@@ -198,7 +208,7 @@ class Bucket(Keys[T]):
         *,
         k: int = 10,
         where: Mapping[str, Any] | None = None,
-        prefix: Key | None = None,
+        prefix: Key = b"",
         index: str | None = None,
         ef_search: int | None = None,
     ) -> list[Neighbour[T]]:
@@ -285,22 +295,40 @@ class Batch(Generic[T]):
 
     @runtime.eager
     async def commit(self, *, atomic: bool = False) -> list[StepResult]:
-        """Sends the steps and empties the batch. A step that fails alone has its error as its result.
+        """Sends the steps and empties the batch. The result of a put or a check is None.
 
-        The other results are None for a put or a check, and those of `delete` and `increment`. In an atomic batch,
-        a condition that fails raises ConflictError, and nothing is written.
+        An atomic batch writes nothing if a step or a condition fails. In a plain batch, a condition that fails has
+        ConflictError as its result. Any other error is raised, with the `results` of all steps.
         """
         bucket, operations = self._bucket, self._operations
-        if not atomic and any(operation[0] == wire.CHECK for operation in operations):
+        if not arguments.flag("atomic", atomic) and any(operation[0] == wire.CHECK for operation in operations):
             raise InvalidArgumentError("a batch with a check is committed with atomic=True")
         self._operations = []
         await runtime.arguments_taken()
         if not atomic or not operations:
-            return [_step_result(one) for one in await bucket._caller.pipeline(map(bucket._call, operations))]
+            return _checked([_step_result(one) for one in await bucket._caller.pipeline(map(bucket._call, operations))])
         terms = bucket._terms
+        bucket._caller.write_counts[bucket.name] += 1
         fields = [bucket.name, 1, 0, None, True, operations, False, terms.level]
         call = Call(bucket._caller, Effect.WRITE, wire.BATCH, fields, terms.timeout, bucket.name, operations[0][1])
         return [_step_result(wire.Reply(*one[:2])) for one in wire.expect(await call.finish(), wire.RESULTS)[0]]
+
+
+def _checked(results: list[StepResult]) -> list[StepResult]:
+    """A condition that does not hold is a result. A step with an unknown outcome is reported before any other."""
+    errors = [one for one in results if isinstance(one, EnvelopeError)]
+    cause = min(
+        (one for one in errors if not isinstance(one, ConflictError)),
+        key=lambda one: one.retry != "unknown",
+        default=None,
+    )
+    if cause is None:
+        return results
+    done = len(results) - len(errors)
+    message = f"{done} of {len(results)} steps are done, as error.results shows; step {results.index(cause)}: {cause}"
+    error = type(cause)(message, "unknown" if cause.retry == "safe" and done else cause.retry)
+    error.code, error.results = cause.code, results
+    raise error
 
 
 def _step_result(outcome: wire.Reply | EnvelopeError) -> StepResult:
@@ -317,12 +345,10 @@ class Watch(Generic[T]):
     token: str
     """A watch with this token as `since` continues after the last event that was returned."""
 
-    def __init__(
-        self, bucket: Bucket[T], key: Key | None, prefix: Key | None, since: str | None, previous: bool
-    ) -> None:
-        if key is not None and prefix is not None:
+    def __init__(self, bucket: Bucket[T], key: Key | None, prefix: Key, since: str | None, previous: bool) -> None:
+        if key is not None and prefix != b"":
             raise InvalidArgumentError("a watch has a key or a prefix, not both")
-        raw = bound_bytes(b"" if prefix is None else prefix) if key is None else key_bytes(key)
+        raw = bound_bytes(prefix) if key is None else key_bytes(key)
         self._bucket = bucket
         self._since = since if since is None else arguments.name_of("since", since)
         # The node compares bytes, so it also sends ("a\0",) for the prefix ("a",).

@@ -6,6 +6,7 @@ import itertools
 import math
 import os
 import threading
+from collections import Counter
 from collections.abc import Callable, Iterable
 from time import monotonic
 from typing import Any
@@ -53,6 +54,7 @@ class Caller:
         self.nodes = Nodes(settings)
         self.trust, self.heads = trust, heads
         self.transaction_numbers = itertools.count(1)
+        self.write_counts: Counter[str] = Counter()
         self._process = os.getpid()
         self._fork_locks: dict[int, threading.RLock] = {}
         self._reset()

@@ -77,16 +77,17 @@ class Database:
 
     async def create_bucket(self, name: str, *, exist_ok: bool = False, **settings: str | int | timedelta) -> None:
         """Takes the settings of a bucket, such as `changes="1h"` or `quota_bytes="100MiB"`."""
+        wanted, may_exist = arguments.settings(settings), arguments.flag("exist_ok", exist_ok)
         with self._caller.whole(self._terms.timeout):
             try:
-                await self._administer(wire.SET_BUCKET, name, True, arguments.settings(settings))
+                await self._administer(wire.SET_BUCKET, name, True, wanted)
             except BucketExistsError:
-                if not exist_ok:
+                if not may_exist:
                     raise
-                # A program that asks for a ledger must not write into a plain bucket.
-                wanted = str(settings.get("integrity", "none")).lower()
-                if wanted not in ("none", (await self.list_buckets()).get(name, {}).get("integrity")):
-                    raise BucketExistsError(f"the bucket {name} exists without integrity {wanted}") from None
+                found = (await self.list_buckets()).get(name) if wanted else None
+                if lacking := found and arguments.lacking(wanted, found):
+                    advice = "copy its keys into a new bucket" if lacking == "integrity" else "call alter_bucket first"
+                    raise BucketExistsError(f"the bucket {name} exists without this {lacking}; {advice}") from None
 
     async def alter_bucket(self, name: str, **settings: str | int | timedelta) -> None:
         await self._administer(wire.SET_BUCKET, name, False, arguments.settings(settings))
@@ -96,7 +97,7 @@ class Database:
 
     async def drop_bucket(self, name: str, *, force: bool = False) -> None:
         """A ledger is dropped only with `force`."""
-        await self._administer(wire.FORCE_DROP_BUCKET if force else wire.DROP_BUCKET, name)
+        await self._administer(wire.FORCE_DROP_BUCKET if arguments.flag("force", force) else wire.DROP_BUCKET, name)
 
     async def list_buckets(self) -> dict[str, dict[str, str]]:
         """Returns the buckets by name, each with its durability and the settings that differ from their defaults."""

@@ -162,7 +162,9 @@ class TransactionBucket(Keys[T]):
         await self._transaction._ask(wire.LOCK, [self.name, bool(shared), raws], wire.DONE)
 
     async def _operate(self, operation: Operation) -> wire.Reply:
-        self._transaction._has_written |= operation[0] != wire.GET
+        if operation[0] != wire.GET:
+            self._transaction._has_written = True
+            self._transaction._caller.write_counts[self.name] += 1
         results = (await self._transaction._ask(wire.STEP, [self.name, [operation]], wire.RESULTS))[0]
         if not results:
             raise ProtocolError("the node answers a step without results")

@@ -1,0 +1,80 @@
+//! A serializer that only refuses NaN and infinity, which serde_json writes as null.
+
+use serde::ser::{self, Error as _, Serialize};
+use serde_json::{Error, Result};
+
+pub(crate) struct Finite;
+
+type Name = &'static str;
+
+/// Declares methods that ignore their arguments.
+macro_rules! accept {
+    ($output:ty = $value:expr; $($method:ident($($type:ty),*))*) => {$(
+        fn $method(self $(, _: $type)*) -> Result<$output> {
+            Ok($value)
+        }
+    )*};
+}
+
+/// Declares methods that check their last argument.
+macro_rules! descend {
+    ($this:ty; $($method:ident($($type:ty),*))*) => {$(
+        fn $method<T: Serialize + ?Sized>(self: $this $(, _: $type)*, value: &T) -> Result<()> {
+            value.serialize(Finite)
+        }
+    )*};
+}
+
+macro_rules! compound {
+    ($($kind:ident { $($methods:tt)* })*) => {$(
+        impl ser::$kind for Finite {
+            type Ok = ();
+            type Error = Error;
+            descend! { &mut Self; $($methods)* }
+            accept! { () = (); end() }
+        }
+    )*};
+}
+
+compound! {
+    SerializeSeq { serialize_element() }
+    SerializeTuple { serialize_element() }
+    SerializeTupleStruct { serialize_field() }
+    SerializeTupleVariant { serialize_field() }
+    SerializeMap { serialize_key() serialize_value() }
+    SerializeStruct { serialize_field(Name) }
+    SerializeStructVariant { serialize_field(Name) }
+}
+
+impl ser::Serializer for Finite {
+    type Ok = ();
+    type Error = Error;
+    type SerializeSeq = Self;
+    type SerializeTuple = Self;
+    type SerializeTupleStruct = Self;
+    type SerializeTupleVariant = Self;
+    type SerializeMap = Self;
+    type SerializeStruct = Self;
+    type SerializeStructVariant = Self;
+
+    fn serialize_f32(self, number: f32) -> Result<()> {
+        self.serialize_f64(number.into())
+    }
+
+    fn serialize_f64(self, number: f64) -> Result<()> {
+        if number.is_finite() { Ok(()) } else { Err(Error::custom(format!("it contains {number}; use an Option"))) }
+    }
+
+    accept! { () = ();
+        serialize_i8(i8) serialize_i16(i16) serialize_i32(i32) serialize_i64(i64) serialize_i128(i128)
+        serialize_u8(u8) serialize_u16(u16) serialize_u32(u32) serialize_u64(u64) serialize_u128(u128)
+        serialize_bool(bool) serialize_char(char) serialize_str(&str) serialize_bytes(&[u8])
+        serialize_none() serialize_unit() serialize_unit_struct(Name) serialize_unit_variant(Name, u32, Name)
+    }
+    accept! { Self = Finite;
+        serialize_seq(Option<usize>) serialize_map(Option<usize>) serialize_tuple(usize)
+        serialize_tuple_struct(Name, usize) serialize_tuple_variant(Name, u32, Name, usize)
+        serialize_struct(Name, usize) serialize_struct_variant(Name, u32, Name, usize)
+    }
+    descend! { Self; serialize_some() serialize_newtype_struct(Name) serialize_newtype_variant(Name, u32, Name) }
+}
