@@ -26,10 +26,10 @@ describe.each([
   ["connect", client],
   ["open", server.database],
 ])("%s", (_, db) => {
-  /** A new bucket: without a schema, with the options, and as text. */
+  /** An empty bucket: without a schema, with the options, and as text. */
   async function handles(options = {}) {
-    const name = `values-${bucketCount++}`;
-    await db.buckets.create(name);
+    const name = "0";
+    await db.bucket(name).clear();
     return [
       db.bucket(name, { codec: options.codec ?? json() }),
       db.bucket(name, options),
@@ -269,16 +269,18 @@ describe.each([
   });
 
   test("a loop yields a key once, although it raises the indexed field", async () => {
-    const [bucket] = await handles();
+    const name = `prices-${bucketCount++}`;
+    await db.buckets.create(name);
+    const bucket = db.bucket(name);
     await bucket.indexes.create("byPrice", { fields: { price: "number" } });
-    await bucket.putMany(Array.from({ length: 300 }, (_, price) => [`k${price}`, { price }]));
+    await bucket.putMany(Array.from({ length: 450 }, (_, price) => [`k${price}`, { price }]));
     const keys = [];
     for await (const { key, value } of bucket.find({ orderBy: "price" })) {
       // The first write moves a key of an earlier page.
-      if (keys.push(key) === 200) await bucket.put("k0", { price: 250 });
-      if (keys.length > 200 && value.price < 1000) await bucket.put(key, { price: value.price + 1000 });
+      if (keys.push(key) === 370) await bucket.put("k0", { price: 420 });
+      if (keys.length > 370 && value.price < 1000) await bucket.put(key, { price: value.price + 1000 });
     }
-    expect(keys).toEqual(Array.from({ length: 300 }, (_, price) => `k${price}`));
+    expect(keys).toEqual(Array.from({ length: 450 }, (_, price) => `k${price}`));
   });
 });
 

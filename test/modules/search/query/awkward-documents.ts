@@ -87,7 +87,7 @@ export function awkwardQuery(random: Random) {
       { gte: operand(field) },
       { gt: operand(field), lte: operand(field) },
       { lt: operand(field) },
-      random.pick([null, { ne: operand(field) }, { exists: true }]),
+      random.pick([{ exists: false }, { ne: operand(field) }, { exists: true }]),
     ]);
   const conditions = (count) =>
     Object.fromEntries(Array.from({ length: count }, () => random.pick(FIELDS)).map((one) => [one, condition(one)]));
@@ -167,7 +167,7 @@ function holds(where, document): boolean {
     if (name === "$and") return condition.every((one) => holds(one, document));
     if (name === "$not") return !holds(condition, document);
     const values = valuesAt(document, name.split("."));
-    if (condition === null) return values.length === 0;
+    if (condition.exists === false) return values.length === 0;
     const isNegative = condition.ne !== undefined;
     const operand = isNegative && condition.caseSensitive === undefined ? condition.ne : condition;
     return values.some((value) => meets(value, operand)) !== isNegative;
@@ -178,7 +178,7 @@ function holds(where, document): boolean {
 export function modelHits(documents: Map<string, unknown>, { where, orderBy, reverse, prefix }): string[] {
   const direction = reverse ? -1 : 1;
   const condition = where[orderBy];
-  const isRestricted = condition !== undefined && condition !== null && condition.ne === undefined;
+  const isRestricted = condition !== undefined && condition.exists !== false && condition.ne === undefined;
   const hits = [];
   for (const [key, document] of documents) {
     if (document === undefined || !key.startsWith(prefix) || !holds(where, document)) continue;
