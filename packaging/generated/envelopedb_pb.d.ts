@@ -2016,7 +2016,7 @@ export declare type FindResponse = Message<"envelopedb.v1.FindResponse"> & {
   index: string;
 
   /**
-   * Repeats the offset of the request. A node of release 0.8.0 ignores that field, and leaves this one out.
+   * Repeats the offset of the request.
    *
    * @generated from field: optional uint32 offset = 4;
    */
@@ -2598,7 +2598,7 @@ export declare const Database: GenService<{
   },
   /**
    * Operations on any buckets as one step. If a condition does not hold, nothing is done and the call is ABORTED.
-   * An operation that fails by itself, such as an increment of text, has its error in its result and undoes nothing.
+   * If an operation fails, such as an increment of text, nothing is done either, and the call has its error.
    *
    * @generated from rpc envelopedb.v1.Database.Transact
    */

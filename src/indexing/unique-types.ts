@@ -1,4 +1,4 @@
-/** A value of another type than its field declares has no entry, so a unique index would miss its duplicates. Any thread. */
+/** A unique index has no entry for a value of another type, and so would miss its duplicates. Any thread. */
 import { bytesOfString } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { quoted } from "../core/given-options.ts";
