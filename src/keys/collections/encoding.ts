@@ -20,7 +20,7 @@ export const ENCODING_COMMAND: CollectionCommand = {
   run: (keys, args) => encodingOf(keys, args[2]!),
 };
 
-export function stringEncoding(value: Uint8Array): string {
+function stringEncoding(value: Uint8Array): string {
   return parseI64(value, 0, value.length) !== null ? "int" : value.length <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";
 }
 
