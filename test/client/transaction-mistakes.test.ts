@@ -364,7 +364,7 @@ describe.each([
       const plain = await newBucket();
       await queueOf(plain).add(1);
       const handled = Promise.withResolvers<string>();
-      await using worker = await db.transaction(async (tx) => {
+      await using _worker = await db.transaction(async (tx) => {
         const worker = queueOf(plain).work(async () => handled.resolve(await outcomeOf(plain.put("job", 1))));
         await handled.promise;
         await tx.queue(queueOf(plain)).add(2, { delayMs: 60_000 });

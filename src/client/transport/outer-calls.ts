@@ -1,7 +1,7 @@
 /**
  * Guards the calls that a transaction's function makes through `db` instead of `tx`. A write would survive a rollback
- * and be repeated, so it is refused. A read is noted, because the commit cannot check it. The asynchronous context tells
- * the function from other code. It has no effect once the function has ended, because a timer may outlive it.
+ * and be repeated, so it is refused. A read is noted, because the commit cannot check it. The asynchronous context
+ * tells the function from other code. It has no effect once the function has ended, because a timer may outlive it.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { BinaryRequest } from "../../wire/binary-request-format.ts";
