@@ -49,7 +49,7 @@ describe.each([
   test("ifAbsent does not take a bucket of another kind for a ledger or state", async () => {
     const create = (bucket: string, integrity?: string) =>
       database().buckets.create(bucket, { integrity, ifAbsent: true });
-    await expect(create("none", "ledger")).rejects.toThrow("the bucket none exists with integrity none, not ledger");
+    await expect(create("none", "ledger")).rejects.toThrow("the bucket none exists without the integrity");
     await expect(create("ledger", "state")).rejects.toBeInstanceOf(BucketExistsError);
     await Promise.all([create("ledger", "ledger"), create("state", "state"), create("ledger")]);
   });

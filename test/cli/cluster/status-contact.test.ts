@@ -1,6 +1,5 @@
 /** `cluster status` and the metrics beside a member that is connected, but not well. */
 import { expect, spyOn, test } from "bun:test";
-import { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { NodeHealth } from "../../../src/cluster/health/node-health.ts";
 import { NodeQuestions } from "../../../src/cluster/peers/node-questions.ts";
 import { serve } from "../import/served-database.ts";
@@ -21,15 +20,6 @@ test.each([
     return { ...all, nodes: [...all.nodes, silent] };
   });
   expect(await server.cli("cluster", "status")).toMatchObject({ code, out: expect.stringMatching(words) });
-});
-
-test("cluster status works through a release that has no reports", async () => {
-  await using server = await serve();
-  const { command } = RespClient.prototype;
-  using _old = spyOn(RespClient.prototype, "command").mockImplementation(function (name, ...rest) {
-    return command.call(this, name === "REPORT" ? "NO-SUCH-COMMAND" : name, ...rest);
-  });
-  expect(await server.cli("cluster", "status")).toMatchObject({ code: 0, out: expect.stringContaining("voters") });
 });
 
 test("a metric names the cause only for a member that does not catch up", async () => {

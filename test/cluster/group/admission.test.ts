@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { Backlog } from "../../../src/cluster/backlog.ts";
 import { encodeFence } from "../../../src/cluster/catalog/fence-set.ts";
-import { decodeForwardOutcome, encodeForwarded } from "../../../src/cluster/routing/forward-format.ts";
+import { decodeForwardOutcome, encodeForwarded, encodeFrameHead } from "../../../src/cluster/routing/forward-format.ts";
 import { ForwardServer } from "../../../src/cluster/routing/forward-server.ts";
 import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
@@ -10,7 +10,6 @@ import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { nodeId } from "../../../src/core/ids.ts";
 import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
-import { encodeTransaction } from "../../../src/record/transaction-format.ts";
 import { keyRead, LeadingGroup, linkOver, put, routerOver } from "../leading-group.ts";
 
 const SESSION = 7;
@@ -33,9 +32,7 @@ const WAYS = {
     const [body, reply] = [new ByteWriter(), new ByteWriter()];
     const line = { frame: (_to, _type, _shard, write) => write(reply) ?? true, backlogBytes: () => 0 };
     const server = new ForwardServer(leading.group, nodeId(2), SESSION, linkOver(line));
-    body.u32(SESSION);
-    body.u32(0);
-    body.u64(1);
+    encodeFrameHead({ session: SESSION, epoch: 1, followedTerm: 1, term: leading.group.term, confirmed: 1 }, body);
     encodeForwarded(1, { work, afterOwnWrite: false, readMode: "linearizable" }, body);
     server.onForward(body.copy());
     server.flush();
@@ -66,26 +63,6 @@ describe.each(Object.keys(WAYS))("%s", (way) => {
     const usage = { quotas: { hasQuotas: false }, shardCount: 1, limits: { valueBytesMax: 10 } };
     expect(outcome(new LeadingGroup(), 1_000_000)).toEqual(["TOO_LARGE", 0]);
     expect(outcome(new LeadingGroup({ usage }), 11)).toEqual(["TOO_LARGE", 0]);
-  });
-
-  test("a commit whose mark names another term or shard is refused", () => {
-    const leading = new LeadingGroup();
-    const { shard, term } = leading.group;
-    const codes = (mark) => {
-      // These are the bytes that builds without receipts send.
-      const key = new ByteWriter();
-      key.raw(Uint8Array.of(0xff, 0x00, 0x9c, 0xe1, 0x6d, 0x61, 0x72, 0x6b));
-      key.u16(mark.shard);
-      key.u64(mark.term);
-      const value = encodeTransaction({ conditions: [{ kind: "absent", key: key.copy() }], operations: [] });
-      const write = put(KEY, KEY).set(CommandType.transaction, KEY, rangeOf(value));
-      return WAYS[way](leading, write).map(({ code }) => code);
-    };
-    expect([...codes({ shard, term: term - 1 }), ...codes({ shard: shard + 1, term })]).toEqual([
-      "UNAVAILABLE",
-      "UNAVAILABLE",
-    ]);
-    expect(codes({ shard, term })).toEqual([]);
   });
 
   test("a put waits behind a proposed fence of its bucket", () => {

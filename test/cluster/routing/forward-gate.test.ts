@@ -2,7 +2,7 @@
  * What a member forwards is let into a log only if a member would send it: what is there stops every replica, or none.
  */
 import { describe, expect, test } from "bun:test";
-import { decodeForwarded } from "../../../src/cluster/routing/forward-format.ts";
+import { decodeForwarded, encodeFrameHead } from "../../../src/cluster/routing/forward-format.ts";
 import { ForwardServer } from "../../../src/cluster/routing/forward-server.ts";
 import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
@@ -81,9 +81,7 @@ test("a value that no memtable can take is answered with an error and does not c
   const { group } = new LeadingGroup();
   const server = new ForwardServer(group, nodeId(1), SESSION, linkOver(line));
   const body = new ByteWriter();
-  body.u32(SESSION);
-  body.u32(0);
-  body.u64(1);
+  encodeFrameHead({ session: SESSION, epoch: 1, followedTerm: 1, term: group.term, confirmed: 1 }, body);
   body.raw(forwarded(CommandType.put, 1, new Uint8Array(group.port.memtables.commandBytesMax)).copy());
   server.onForward(body.copy());
   server.flush();

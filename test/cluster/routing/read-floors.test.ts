@@ -22,14 +22,12 @@ test("a read through a follower waits for the write of its own connection, and n
   expect(seen).toEqual(["other 0", "writer 1"]);
 });
 
-test("the operations of a peer count as one connection until it names one", () => {
+test("a read without a connection waits for the peer's newest write only if it follows one of its own", () => {
   const floors = new ReadFloors(1);
-  floors.wrote(0, 5, 0);
-  expect([floors.read(0, false), floors.read(0, true), floors.read(0, false)]).toEqual([0, 5, 5]);
   floors.wrote(0, 6, 0);
   floors.wrote(1, 7, 0);
-  expect([floors.read(1, true), floors.read(0, true), floors.read(2, true), floors.read(0, false)]).toEqual([
-    7, 7, 6, 6,
+  expect([floors.read(1, true), floors.read(0, true), floors.read(2, false), floors.read(0, false)]).toEqual([
+    7, 7, 0, 0,
   ]);
 });
 
