@@ -168,12 +168,12 @@ export class WorkShard implements Disposable {
     return this.stamp;
   }
 
-  /** Applies a command as an entry of its own, without its receipt. */
-  apply(command: Command, stamp: Stamp, origin: number): void {
+  /** Applies a command as an entry of its own, without its receipt. `flags` are those that decide its outcome. */
+  apply(command: Command, stamp: Stamp, origin: number, flags = 0): void {
     const { applier, store } = this;
     const entry = new Uint8Array(ENTRY_HEADER_BYTES + encodedBytes(command));
     const view = viewOf(entry);
-    encodeCommand(entry, view, ENTRY_HEADER_BYTES, command);
+    encodeCommand(entry, view, ENTRY_HEADER_BYTES, command, flags);
     sealCommand(entry, view, ENTRY_HEADER_BYTES, entry.length, origin, stamp.high, stamp.low);
     sealEntry(entry, view, 0, entry.length, logIndex(applier.index + 1), ORIGIN.term, 1, EntryKind.commands);
     this.context.system = [];

@@ -143,6 +143,19 @@ test.each([
   expect(await contents(server.database, "1")).toEqual(['ann={"email":"ann"}', 'bob={"email":"bob"}']);
 });
 
+test("a put that a unique index has refused for its type stays refused", async () => {
+  using paths = directories();
+  const { live, from, to } = paths;
+  await using server = await serve({ path: live });
+  await server.database.bucket("0").indexes.create("byEmail", { fields: { email: "string" }, unique: true });
+  expect(await server.ask("SET", "ann", '{"email":"ann"}')).toBe("OK");
+  expect(await server.ask("SET", "ann", '{"email":9}')).toStartWith("-");
+  cpSync(live, from, { recursive: true });
+  await salvage(from, to);
+  await using salvaged = await open({ path: to });
+  expect(await salvaged.bucket("0").get("ann")).toEqual({ email: "ann" });
+});
+
 test("a put that was refused because the holder of its unique value is lost is doubtful", async () => {
   using paths = directories();
   const { live, from, to } = paths;
