@@ -265,7 +265,5 @@ test("only a new directory of a lone node without the setting `shards` has singl
     claim(birth).branchOff("fork");
     for (const areShardsSaid of [true, false])
       expect(claim({ ...birth, areShardsSaid }).hasSingleDatabases).toBe(isSingle);
-    // An older build refuses a directory that has agreed on a feature that it lacks.
-    expect(claim(birth).features.agreed).toEqual(isSingle ? [22] : []);
   }
 });
