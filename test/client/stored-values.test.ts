@@ -1,9 +1,10 @@
 /** A value reads back as it was stored, a change keeps what the program could not see, and a query misses nothing. */
 import { afterAll, describe, expect, test } from "bun:test";
+import { runInNewContext } from "node:vm";
 import { z } from "zod";
 import { withoutRepeats } from "../../src/client/find/found-pages.ts";
 import { connect } from "../../src/client.ts";
-import { InvalidArgumentError, json, SchemaError, structured, text } from "../../src/embedded.ts";
+import { bytes, InvalidArgumentError, json, SchemaError, structured, text } from "../../src/embedded.ts";
 import { serve } from "../cli/import/served-database.ts";
 
 const server = await serve({ logLevel: "silent" });
@@ -266,6 +267,70 @@ describe.each([
     }
     expect(await raw.get("a")).toBe(`{"name":"Ann","age":1,"id":1234567890123456789,"at":"${AT.toJSON()}"}`);
     expect(await bucket.ttl("a")).toBeGreaterThan(0);
+  });
+
+  test("setPath with a schema refuses what it refuses without one", async () => {
+    const [plain, typed] = await handles({ schema: z.object({ tags: z.array(z.string()) }) });
+    await typed.put("a", { tags: ["x"] });
+    for (const bucket of [plain, typed]) {
+      await expect(bucket.setPath("a", "tags[1]", "y")).rejects.toThrow("out of range");
+      await expect(bucket.setPath("a", "tags[0]", "y", { level: "all" })).rejects.toThrow("majority");
+    }
+    expect(await plain.get("a")).toEqual({ tags: ["x"] });
+  });
+
+  test("a transform that changes its argument is refused every time", async () => {
+    const inCents = (value) => Object.assign(value, { price: value.price * 100 });
+    const [plain, typed] = await handles({ schema: z.preprocess(inCents, z.object({ price: z.number() })) });
+    for (let i = 0; i < 3; i++) expect(await failure(() => typed.put("a", { price: 5 }))).toBeInstanceOf(SchemaError);
+    expect(await plain.count()).toBe(0);
+  });
+
+  test("structured refuses an instance that its schema would not read back", async () => {
+    const [plain, typed] = await handles({ codec: structured(), schema: z.object({ file: z.instanceof(Buffer) }) });
+    for (let i = 0; i < 2; i++)
+      expect(await failure(() => typed.put("a", { file: Buffer.from("a") }))).toBeInstanceOf(SchemaError);
+    expect(await plain.count()).toBe(0);
+  });
+
+  test("update and migrate keep the 64-bit integers of MessagePack", async () => {
+    const [bucket] = await handles({ codec: structured() });
+    const raw = db.bucket("0", { codec: bytes });
+    const [id, negative, next] = ["cf0020000000000001", "d3ffdfffffffffffff", "cf0020000000000000"];
+    const stored = (first, second, count) => Uint8Array.fromHex(`83a161${first}a162${second}a16e0${count}`);
+    await raw.put("a", stored(id, negative, 1));
+    await bucket.update("a", (value) => ({ ...value, n: 2 }));
+    await bucket.migrate((value) => ({ ...value, n: value.n + 1 }));
+    expect(await raw.get("a")).toEqual(stored(id, negative, 3));
+    await raw.put("a", stored(id, next, 1));
+    await expect(bucket.update("a", (value) => ({ ...value, n: 2 }))).rejects.toThrow("to one number");
+  });
+
+  test("the result of toJSON and a Date of another realm are checked too", async () => {
+    const [bucket] = await handles();
+    class Report {
+      constructor(readonly part) {}
+      toJSON() {
+        return { part: this.part };
+      }
+    }
+    const foreign = (ms) => runInNewContext(`new Date(${ms})`);
+    for (const part of [new Report(new Error("lost")), foreign(Number.NaN), foreign(8.64e15)])
+      expect(await failure(() => bucket.put("a", { part }))).toBeInstanceOf(InvalidArgumentError);
+    await bucket.put("a", Object.assign(new Report(1), { toJSON: () => new Report(2) }));
+    expect(await bucket.get("a")).toEqual({ part: 2 });
+    await bucket.put("a", new Report(foreign(AT.getTime())));
+    expect(await bucket.get("a")).toEqual({ part: AT.toJSON() });
+  });
+
+  test("a transaction cannot write what its function has read in a snapshot of its own", async () => {
+    const [bucket] = await handles();
+    const increment = async (tx) => {
+      await using snapshot = await db.snapshot();
+      await tx.bucket(bucket).put("a", ((await snapshot.bucket("0").get("a")) ?? 0) + 1);
+    };
+    await expect(db.transaction(increment)).rejects.toThrow("reads through db");
+    expect(await bucket.count()).toBe(0);
   });
 
   test("a loop yields a key once, although it raises the indexed field", async () => {

@@ -24,6 +24,8 @@ export class HeldSnapshot implements Snapshot {
   readonly #taken: ReplyOf<"snapshot">;
   readonly #open: Set<Snapshot>;
   readonly #timer: ReturnType<typeof setInterval>;
+  /** A transaction's function has taken it, and so reads the present through `db`. */
+  readonly #isGuarded: boolean;
   #closed: Promise<void> | null = null;
 
   private constructor(caller: RetryingCaller, taken: ReplyOf<"snapshot">, open: Set<Snapshot>) {
@@ -31,6 +33,7 @@ export class HeldSnapshot implements Snapshot {
     this.time = timeOfVersion(taken.version);
     this.#caller = caller;
     this.#taken = taken;
+    this.#isGuarded = caller.outerCalls.isGuarded;
     this.#open = open.add(this);
     this.#timer = setInterval(() => this.#renew(), RENEW_MS);
     this.#timer.unref?.();
@@ -45,6 +48,7 @@ export class HeldSnapshot implements Snapshot {
 
   bucket<T = unknown, K = string>(name: string, options: BucketOptions<T, K> = {}): PastBucket<T, K> {
     const values = new Values(options);
+    if (this.#isGuarded) this.#caller.outerCalls.noteRead(name);
     const calls = new PastCalls(this.#caller, name, () => this.#point());
     return pastBucket(new TypedBucket(calls, values), calls, values) as PastBucket<T, K>;
   }
