@@ -349,6 +349,21 @@ describe.each([
   });
 });
 
+test("a constant default is checked once, and a computed field each time", async () => {
+  let runs = 0;
+  const fields = z.object({ n: z.number(), total: z.number().default(0) });
+  const schema = fields.transform(({ n, total }) => {
+    runs += 1;
+    return { n, total: total + n };
+  });
+  const bucket = client.bucket("0", { schema });
+  await bucket.put("a", { n: 0 });
+  runs = 0;
+  await bucket.put("a", { n: 0 });
+  expect(runs).toBe(1);
+  expect(await failure(() => bucket.put("a", { n: 5 }))).toBeInstanceOf(SchemaError);
+});
+
 test("a loop forgets old keys only as long as its client writes nothing to the bucket", async () => {
   const pageOf = (page) => Array.from({ length: 2000 }, (_, i) => ({ key: new Uint8Array([page, i >> 8, i]) }));
   const repeatedAfter = async (written) => {
