@@ -15,7 +15,9 @@ declare const bytes: Codec<Uint8Array>;
 /** Stores text as UTF-8. */
 declare const text: Codec<string>;
 /** Stores values as JSON text. Only a schema can check that a value is a T. */
-declare function json<T>(): Codec<T>;
+declare function json<T>(): Codec<T> & {
+    readonly name: "json";
+};
 
 type TuplePart = string | number | bigint | boolean | Uint8Array;
 /** Parts of different types sort in the order bytes, string, bigint, number, boolean. So 1 and 1n are two keys. */
@@ -29,6 +31,34 @@ type CollectionType = (typeof COLLECTION_TYPES)[number];
 
 /** A tuple such as `["orders", 2026, id]` sorts as its parts do. */
 type Key = string | Uint8Array | Tuple;
+/** The keys that a bucket takes. If it names the parts of its tuples, it takes only those, or their `keyBytes`. */
+type KeyFor<K> = Uint8Array | (K extends Tuple ? (Tuple extends Readonly<K> ? Key : Readonly<K>) : Key);
+/** Like `KeyFor`, for a prefix or a bound, which may end after any part. */
+type PrefixFor<K> = Uint8Array | (K extends Tuple ? (Tuple extends Readonly<K> ? Key : Readonly<Partial<K>> & Tuple) : Key);
+/**
+ * A value as JSON gives it back: a Date is a string, as is whatever else has such a `toJSON`. With `OrGiven`, each of
+ * these parts may have either form.
+ */
+type AsJson<T, OrGiven = false> = unknown extends T ? T : T extends string | number | bigint | boolean | null | undefined | ((...parameters: never) => unknown) ? T : T extends {
+    toJSON(): infer Json;
+} ? Json | (OrGiven extends true ? T : never) : T extends readonly (infer Item)[] ? Item[] extends T ? T extends unknown[] ? AsJson<Item, OrGiven>[] : readonly AsJson<Item, OrGiven>[] : {
+    [Place in keyof T]: AsJson<T[Place], OrGiven>;
+} : {
+    [Name in keyof T]: AsJson<T[Name], OrGiven>;
+};
+/** What a write takes for a read of `AsJson<T>`. */
+type JsonInput<T> = T | AsJson<T, true>;
+/** What a write takes with a schema. The input is unknown if the program names the type of the values itself. */
+type SchemaInput<T, Input> = unknown extends Input ? T : T | Input;
+/** The name in an overload that applies only if JSON changes a part of `T`. Generic code gets the next overload. */
+type NameIfJsonChanges<T> = [T] extends [AsJson<T>] ? never : string;
+/** Options with the codec `json` and without a schema, so nothing restores a Date. */
+type PlainJson<Options> = Options & {
+    readonly codec?: {
+        readonly name: "json";
+    };
+    readonly schema?: never;
+};
 interface CallOptions {
     /** The longest time that the call may take, including retries. Then it rejects with DEADLINE_EXCEEDED. */
     readonly timeoutMs?: number;
@@ -60,14 +90,14 @@ interface Page<Item> {
  * members of sets are text. Each call is atomic, and a write is executed once. A key of another type gives WRONGTYPE.
  */
 
-interface BucketCollections<T> {
+interface BucketCollections<T, K = string, In = T> {
     /** A handle makes no request. The collection exists from its first write until its last member is removed. */
-    asHash(key: Key, options?: CollectionOptions): Hash<T>;
-    asList(key: Key, options?: CollectionOptions): List<T>;
-    asSet(key: Key, options?: CollectionOptions): MemberSet;
-    asSortedSet(key: Key, options?: CollectionOptions): SortedSet;
+    asHash(key: KeyFor<K>, options?: CollectionOptions): Hash<T, In>;
+    asList(key: KeyFor<K>, options?: CollectionOptions): List<T, In>;
+    asSet(key: KeyFor<K>, options?: CollectionOptions): MemberSet;
+    asSortedSet(key: KeyFor<K>, options?: CollectionOptions): SortedSet;
     /** A stream remains when it is empty. */
-    asStream(key: Key, options?: CollectionOptions): Stream<T>;
+    asStream(key: KeyFor<K>, options?: CollectionOptions): Stream<T, In>;
 }
 /** They apply to each call of the handle. */
 type CollectionOptions = CallOptions;
@@ -82,31 +112,31 @@ interface WaitOptions {
 interface Collection<Item> extends AsyncIterable<Item> {
     size(): Promise<number>;
 }
-interface Hash<T> extends Collection<[field: string, value: T]> {
+interface Hash<T, In = T> extends Collection<[field: string, value: T]> {
     get(field: string): Promise<T | undefined>;
     getMany(fields: readonly string[]): Promise<(T | undefined)[]>;
     getAll(): Promise<Map<string, T>>;
     has(field: string): Promise<boolean>;
     /** True if the field is new. */
-    set(field: string, value: T): Promise<boolean>;
+    set(field: string, value: In): Promise<boolean>;
     /** Returns the number of new fields. */
-    setMany(entries: Iterable<readonly [string, T]> | Readonly<Record<string, T>>): Promise<number>;
+    setMany(entries: Iterable<readonly [string, In]> | Readonly<Record<string, In>>): Promise<number>;
     /** Returns the number of fields that existed. */
     delete(...fields: string[]): Promise<number>;
     increment(field: string, by?: number): Promise<number>;
 }
 /** The methods are named like those of an array, and a negative index counts from the end. */
-interface List<T> extends Collection<T> {
+interface List<T, In = T> extends Collection<T> {
     /** These two return the new length. */
-    push(...values: T[]): Promise<number>;
-    unshift(...values: T[]): Promise<number>;
+    push(...values: In[]): Promise<number>;
+    unshift(...values: In[]): Promise<number>;
     pop(options?: WaitOptions): Promise<T | undefined>;
     pop(): Promise<T | undefined>;
     shift(options?: WaitOptions): Promise<T | undefined>;
     shift(): Promise<T | undefined>;
     at(index: number): Promise<T | undefined>;
     /** Rejects if the index does not exist. */
-    set(index: number, value: T): Promise<void>;
+    set(index: number, value: In): Promise<void>;
     /** `end` is not included. */
     slice(start?: number, end?: number): Promise<T[]>;
     /** Keeps only what `slice` would return. */
@@ -155,9 +185,9 @@ interface StreamEntry<T> {
     readonly id: string;
     readonly fields: Record<string, T>;
 }
-interface Stream<T> extends Collection<StreamEntry<T>> {
+interface Stream<T, In = T> extends Collection<StreamEntry<T>> {
     /** Returns the id. With `maxLength` the oldest entries beyond it are removed. */
-    add(fields: Readonly<Record<string, T>>, options?: {
+    add(fields: Readonly<Record<string, In>>, options?: {
         readonly maxLength?: number;
     }): Promise<string>;
     /** The entries after an id, or from the first on. With `reverse`, those before it, or from the last on. */
@@ -209,7 +239,6 @@ declare const TABLE: readonly [{
     readonly description: "When a write is acknowledged.";
     readonly type: SettingType<number, string, "sync" | "os" | `interval:${number}`>;
     readonly right: "admin";
-    readonly feature: null;
     readonly isChangeable: false;
     readonly isCopiedToShards: false;
 }, {
@@ -220,7 +249,6 @@ declare const TABLE: readonly [{
     readonly description: "The bytes of all keys and values.";
     readonly type: SettingType<number, number, string | number>;
     readonly right: "cluster";
-    readonly feature: null;
     readonly isChangeable: true;
     readonly isCopiedToShards: false;
 }, {
@@ -231,7 +259,6 @@ declare const TABLE: readonly [{
     readonly description: "The number of keys.";
     readonly type: SettingType<number, number, number>;
     readonly right: "cluster";
-    readonly feature: null;
     readonly isChangeable: true;
     readonly isCopiedToShards: false;
 }, {
@@ -242,7 +269,6 @@ declare const TABLE: readonly [{
     readonly description: "Requests a second of clients without a login. Without a limit the node's setting applies.";
     readonly type: SettingType<number, number, number>;
     readonly right: "cluster";
-    readonly feature: null;
     readonly isChangeable: true;
     readonly isCopiedToShards: false;
 }, {
@@ -253,7 +279,6 @@ declare const TABLE: readonly [{
     readonly description: "How long replaced and deleted values stay readable.";
     readonly type: SettingType<number, number, string | number | boolean>;
     readonly right: "admin";
-    readonly feature: 11;
     readonly isChangeable: true;
     readonly isCopiedToShards: true;
 }, {
@@ -264,7 +289,6 @@ declare const TABLE: readonly [{
     readonly description: "How long changes are kept for watches.";
     readonly type: SettingType<number, number, string | number | boolean>;
     readonly right: "admin";
-    readonly feature: 11;
     readonly isChangeable: true;
     readonly isCopiedToShards: true;
 }, {
@@ -275,7 +299,6 @@ declare const TABLE: readonly [{
     readonly description: "Whether the keys are spread over all shards, or lie in a single one.";
     readonly type: SettingType<"single" | "spread", "single" | "spread", "single" | "spread">;
     readonly right: "admin";
-    readonly feature: 22;
     readonly isChangeable: false;
     readonly isCopiedToShards: false;
 }, {
@@ -286,7 +309,6 @@ declare const TABLE: readonly [{
     readonly description: "A ledger only takes new keys and chains their hashes. A state keeps a Merkle root of its keys.";
     readonly type: SettingType<"ledger" | "none" | "state", "ledger" | "none" | "state", "ledger" | "none" | "state">;
     readonly right: "admin";
-    readonly feature: 24;
     readonly isChangeable: false;
     readonly isCopiedToShards: true;
 }, {
@@ -297,7 +319,6 @@ declare const TABLE: readonly [{
     readonly description: "The number of records in each block of a ledger.";
     readonly type: SettingType<number, number, number>;
     readonly right: "admin";
-    readonly feature: 24;
     readonly isChangeable: false;
     readonly isCopiedToShards: true;
 }, {
@@ -308,7 +329,6 @@ declare const TABLE: readonly [{
     readonly description: "Raft gives all writes one order. A quorum bucket takes writes on any node, also without a majority.";
     readonly type: SettingType<"quorum" | "raft", "quorum" | "raft", "quorum" | "raft">;
     readonly right: "admin";
-    readonly feature: 26;
     readonly isChangeable: false;
     readonly isCopiedToShards: false;
 }, {
@@ -319,7 +339,6 @@ declare const TABLE: readonly [{
     readonly description: "The number of nodes that store each key of a quorum bucket.";
     readonly type: SettingType<number, number, number>;
     readonly right: "admin";
-    readonly feature: 26;
     readonly isChangeable: false;
     readonly isCopiedToShards: false;
 }, {
@@ -330,7 +349,6 @@ declare const TABLE: readonly [{
     readonly description: "How many replicas of a quorum bucket answer a read that names no level.";
     readonly type: SettingType<"all" | "local_quorum" | "one" | "quorum", "all" | "local_quorum" | "one" | "quorum", "all" | "local_quorum" | "one" | "quorum">;
     readonly right: "admin";
-    readonly feature: 26;
     readonly isChangeable: true;
     readonly isCopiedToShards: false;
 }, {
@@ -341,7 +359,6 @@ declare const TABLE: readonly [{
     readonly description: "How many replicas of a quorum bucket confirm a write that names no level.";
     readonly type: SettingType<"all" | "local_quorum" | "one" | "quorum", "all" | "local_quorum" | "one" | "quorum", "all" | "local_quorum" | "one" | "quorum">;
     readonly right: "admin";
-    readonly feature: 26;
     readonly isChangeable: true;
     readonly isCopiedToShards: false;
 }, {
@@ -352,7 +369,6 @@ declare const TABLE: readonly [{
     readonly description: "Which keys make room when the quota is reached: none, any (lru), or those with an expiry.";
     readonly type: SettingType<"expiring" | "lru" | "none", "expiring" | "lru" | "none", "expiring" | "lru" | "none">;
     readonly right: "admin";
-    readonly feature: 80;
     readonly isChangeable: true;
     readonly isCopiedToShards: false;
 }, {
@@ -363,7 +379,6 @@ declare const TABLE: readonly [{
     readonly description: "The time to live of each put and each new key that names no expiry.";
     readonly type: SettingType<number, number, string | number | boolean>;
     readonly right: "admin";
-    readonly feature: 80;
     readonly isChangeable: true;
     readonly isCopiedToShards: true;
 }, {
@@ -374,7 +389,6 @@ declare const TABLE: readonly [{
     readonly description: "The size limit that CONFIG SET has set. It holds in addition to the quota.";
     readonly type: SettingType<number, number, string | number>;
     readonly right: "admin";
-    readonly feature: 80;
     readonly isChangeable: true;
     readonly isCopiedToShards: false;
 }, {
@@ -385,7 +399,6 @@ declare const TABLE: readonly [{
     readonly description: "The policy that CONFIG SET has set. It evicts keys only under maxmemory.";
     readonly type: SettingType<"allkeys-lfu" | "allkeys-lru" | "allkeys-random" | "noeviction" | "volatile-lfu" | "volatile-lru" | "volatile-random" | "volatile-ttl", "allkeys-lfu" | "allkeys-lru" | "allkeys-random" | "noeviction" | "volatile-lfu" | "volatile-lru" | "volatile-random" | "volatile-ttl", "allkeys-lfu" | "allkeys-lru" | "allkeys-random" | "noeviction" | "volatile-lfu" | "volatile-lru" | "volatile-random" | "volatile-ttl">;
     readonly right: "admin";
-    readonly feature: 80;
     readonly isChangeable: true;
     readonly isCopiedToShards: false;
 }, {
@@ -396,7 +409,6 @@ declare const TABLE: readonly [{
     readonly description: "Whether the bucket holds the job queues of the typed client. It then lies in a single shard.";
     readonly type: SettingType<"off" | "on", "off" | "on", boolean | "off" | "on">;
     readonly right: "admin";
-    readonly feature: 160;
     readonly isChangeable: false;
     readonly isCopiedToShards: false;
 }, {
@@ -407,7 +419,6 @@ declare const TABLE: readonly [{
     readonly description: "A new bucket with a group lies in a single shard: that of the group's oldest bucket.";
     readonly type: SettingType<string, string, string>;
     readonly right: "admin";
-    readonly feature: 221;
     readonly isChangeable: false;
     readonly isCopiedToShards: false;
 }];
@@ -440,13 +451,13 @@ type Item<Value> = Value extends readonly (infer Inner)[] ? NonNullable<Inner> :
 type FieldPath<T, Depth extends unknown[] = []> = unknown extends T ? string : T extends Scalar ? never : Depth["length"] extends 4 ? string : {
     [Name in keyof T & string]: Name | `${Name}.${FieldPath<unknown extends T[Name] ? unknown : Item<T[Name]>, [...Depth, 0]>}`;
 }[keyof T & string];
-type ValueAt<T, Path> = unknown extends T ? Scalar : T extends unknown ? Path extends keyof T ? unknown extends T[Path] ? Scalar : Item<T[Path]> : Path extends `${infer Name extends keyof T & string}.${infer Rest}` ? ValueAt<unknown extends T[Name] ? unknown : Item<T[Name]>, Rest> : never : never;
+type ValueAt<T, Path> = unknown extends T ? Scalar : T extends unknown ? Path extends `${infer Name extends keyof T & string}.${infer Rest}` ? ValueAt<unknown extends T[Name] ? unknown : Item<T[Name]>, Rest> : Path extends keyof T ? unknown extends T[Path] ? Scalar : Item<T[Path]> : never : never;
 /** A bound need not be one of the values of a union, and a number beyond 2^53 is a bigint. */
 type Bound<Value> = Value extends string | Date ? string | Date : Value extends number | bigint ? number | bigint : never;
 /** All given operators must hold. In an array, one element that matches is enough. */
 interface Operators<Value> {
-    readonly eq?: Value | null | undefined;
-    readonly ne?: Value | null | undefined;
+    readonly eq?: Value | undefined;
+    readonly ne?: Value | undefined;
     readonly in?: readonly Value[] | undefined;
     readonly gt?: Bound<Value> | undefined;
     readonly gte?: Bound<Value> | undefined;
@@ -468,27 +479,42 @@ interface Operators<Value> {
     readonly words?: (Value extends string ? string : never) | undefined;
     readonly phrase?: (Value extends string ? string : never) | undefined;
 }
-/** A value means equality, and null a missing field. */
-type FieldCondition<Value> = Value | null | Operators<Value>;
+/** A value means equality. `{ exists: false }` finds a field that is null or missing. */
+type FieldCondition<Value> = Value | Operators<Value>;
+/** A field that is read as a string may have been written as a Date. */
+type Operand<Value> = Extract<Value, Scalar> | (string extends Value ? Date : never);
+/** An object without its index signature, which would swallow the names of its fields. */
+type Named<T> = {
+    [Name in keyof T as string extends Name ? never : Name]: T[Name];
+};
+/** The paths that an index signature does not swallow, at any depth. */
+type NamedPath<T, Depth extends unknown[] = []> = Depth["length"] extends 4 ? never : T extends Scalar ? never : {
+    [Name in keyof Named<T> & string]: Name | `${Name}.${NamedPath<Item<Named<T>[Name]>, [...Depth, 0]>}`;
+}[keyof Named<T> & string];
+type Conditions<T, Paths extends string> = {
+    readonly [Path in Paths]?: FieldCondition<Operand<ValueAt<T, Path>>>;
+};
+/** An index signature covers `$or` too, so the condition of an unknown field may be any object. */
+type AnyConditions = {
+    readonly [path: string]: NonNullable<unknown> | undefined;
+};
 type Where<T> = unknown extends T ? {
     readonly [path: string]: unknown;
-} : {
-    readonly [Path in FieldPath<T>]?: FieldCondition<Extract<ValueAt<T, Path>, Scalar>>;
-} & {
+} : (string extends FieldPath<T> ? Conditions<T, NamedPath<T>> & AnyConditions : Conditions<T, FieldPath<T> | NamedPath<T>>) & {
     readonly $and?: readonly Where<T>[];
     readonly $or?: readonly Where<T>[];
     readonly $not?: Where<T>;
 };
-interface FilterOptions<T> extends CallOptions {
+interface FilterOptions<T, K = string> extends CallOptions {
     readonly where?: Where<T> | undefined;
     /** Finds only keys that begin with this prefix. */
-    readonly prefix?: Key | undefined;
+    readonly prefix?: PrefixFor<K>;
     /** Uses only the index with this name. */
     readonly index?: string | undefined;
     /** Leaves out the values. The type of the result shows that only if the type of the options requires this field. */
     readonly keysOnly?: boolean | undefined;
 }
-interface FindOptions<T> extends FilterOptions<T> {
+interface FindOptions<T, K = string> extends FilterOptions<T, K> {
     readonly orderBy?: FieldPath<T> | undefined;
     readonly reverse?: boolean | undefined;
     /** Also returns the values that lack the field of `orderBy`, at the end. */
@@ -523,7 +549,7 @@ interface Query<Found, Path = string> extends Promise<FoundPage<Found>>, AsyncIt
 }
 /** A date is stored as a string. An integer beyond 2^53 is a bigint. */
 type GroupValue = Exclude<Scalar, Date>;
-interface NearestOptions<T> extends FilterOptions<T> {
+interface NearestOptions<T, K = string> extends FilterOptions<T, K> {
     /** The number of hits (default: 10). */
     readonly k?: number | undefined;
     /** The candidates that the search considers. More are slower, and miss fewer neighbours. */
@@ -626,21 +652,21 @@ type MayBeKeysOnly = {
 interface BucketQueries<T, K = string> {
     readonly indexes: Indexes<T>;
     /** Finds values through an index. `timeoutMs` applies to each page. */
-    find(options: FindOptions<T> & {
+    find(options: FindOptions<T, K> & {
         readonly keysOnly: false;
     }): Query<Entry<T, K>, FieldPath<T>>;
-    find(options: FindOptions<T> & {
+    find(options: FindOptions<T, K> & {
         readonly keysOnly: boolean;
     }): Query<KeyEntry<K>, FieldPath<T>>;
-    find(options: FindOptions<T> & MayBeKeysOnly): Query<Entry<T, K>, FieldPath<T>>;
+    find(options: FindOptions<T, K> & MayBeKeysOnly): Query<Entry<T, K>, FieldPath<T>>;
     /** Finds the values whose vector in an indexed field is nearest, the nearest first. */
-    nearest(field: FieldPath<T>, vector: ArrayLike<number>, options: NearestOptions<T> & {
+    nearest(field: FieldPath<T>, vector: ArrayLike<number>, options: NearestOptions<T, K> & {
         readonly keysOnly: false;
     }): Promise<Neighbour<Entry<T, K>>[]>;
-    nearest(field: FieldPath<T>, vector: ArrayLike<number>, options: NearestOptions<T> & {
+    nearest(field: FieldPath<T>, vector: ArrayLike<number>, options: NearestOptions<T, K> & {
         readonly keysOnly: boolean;
     }): Promise<Neighbour<KeyEntry<K>>[]>;
-    nearest(field: FieldPath<T>, vector: ArrayLike<number>, options?: NearestOptions<T> & MayBeKeysOnly): Promise<Neighbour<Entry<T, K>>[]>;
+    nearest(field: FieldPath<T>, vector: ArrayLike<number>, options?: NearestOptions<T, K> & MayBeKeysOnly): Promise<Neighbour<Entry<T, K>>[]>;
 }
 
 /** The interface of schemas and migrations. Types only. */
@@ -706,10 +732,10 @@ interface MigrationProgress {
     readonly cursor: string | null;
 }
 /** `timeoutMs` applies to each request. */
-interface MigrateOptions<Old = unknown> extends CallOptions {
+interface MigrateOptions<Old = unknown, K = string> extends CallOptions {
     /** Changes only the values that match, as in `find`. It needs no index. */
-    readonly where?: Where<Old> | undefined;
-    readonly prefix?: Key;
+    readonly where?: Where<Old>;
+    readonly prefix?: PrefixFor<K>;
     readonly after?: string | null | undefined;
     /** Called after each page, when all keys up to the cursor are done. */
     readonly onProgress?: (progress: MigrationProgress) => unknown;
@@ -719,13 +745,13 @@ interface MigrateOptions<Old = unknown> extends CallOptions {
  * The part of the Standard Schema interface (standardschema.dev, version 1) that the client uses. Validators like zod,
  * valibot and arktype implement it. Types only.
  */
-interface StandardSchema<T> {
+interface StandardSchema<T, Input = unknown> {
     readonly "~standard": {
         readonly version: 1;
         readonly vendor: string;
         readonly validate: (value: unknown) => SchemaResult<T> | Promise<SchemaResult<T>>;
         readonly types?: {
-            readonly input: unknown;
+            readonly input: Input;
             readonly output: T;
         } | undefined;
     };
@@ -873,17 +899,17 @@ interface VerifyOptions extends CallOptions {
     readonly verify?: boolean | undefined;
 }
 /** The calls of a bucket that was created with `integrity`. */
-interface BucketIntegrity<T, K = string> {
+interface BucketIntegrity<T, K = string, In = T> {
     /**
      * Adds a new key to a ledger, and returns the number of its record, from 0. Rejects with APPEND_ONLY if the key
      * exists. The record is added once, even if the request has to be sent again.
      */
-    add(key: Key, value: T, options?: CallOptions): Promise<number>;
+    add(key: KeyFor<K>, value: In, options?: CallOptions): Promise<number>;
     readonly ledger: Ledger<T, K>;
     /** Returns the signed head, which includes every acknowledged write. Anybody can keep it as JSON and verify it. */
     root(options?: VerifyOptions): Promise<Head>;
     /** Like `root`, with the value of a key and its path. Rejects with ProofError if a ledger lacks the key. */
-    prove(key: Key, options?: VerifyOptions): Promise<Proof>;
+    prove(key: KeyFor<K>, options?: VerifyOptions): Promise<Proof>;
     /**
      * Accepts the present origin of a bucket that has been restored. A ledger must still extend the last verified head.
      * Otherwise this rejects with ProofError, and only `db.heads.delete(name)` gives up that head.
@@ -985,6 +1011,8 @@ interface DatabaseMessages {
      * the connection is lost meanwhile, the call rejects with UNKNOWN_OUTCOME.
      */
     publish<T>(channel: string, value: T, options?: PublishOptions<T>): Promise<void>;
+    /** With the codec `json`, a Date arrives as a string. */
+    subscribe<T>(channel: NameIfJsonChanges<T>, options?: PlainJson<SubscribeOptions<T>>): Subscription<AsJson<T>>;
     /** Delivers the messages of a channel, each at most once. It returns by itself after a lost connection. */
     subscribe<T = unknown>(channel: string, options?: SubscribeOptions<T>): Subscription<T>;
 }
@@ -1293,13 +1321,13 @@ type JobCounts = Readonly<Record<JobState, number>>;
 
 /** The interface of job queues. Types only. */
 
-interface QueueOptions<T> {
+interface QueueOptions<T, Input = unknown> {
     /** The bucket of the queue, which decides the rights and the quota (default: `queues`). The first use creates it. */
     readonly bucket?: string;
     /** Default: JSON. */
     readonly codec?: Codec<T>;
     /** Validates each value when it is added, and again before its handler runs. */
-    readonly schema?: StandardSchema<T>;
+    readonly schema?: StandardSchema<T, Input>;
     /** The most runs of a job (default: 5). A job keeps the number of its producer, if that has named one. */
     readonly attempts?: number;
     /**
@@ -1395,7 +1423,7 @@ interface JobAdds<T, Options> {
     }): Promise<string>;
     add(value: T, options: Options): Promise<string | null>;
 }
-interface Queue<T> extends JobAdds<T, JobOptions & CallOptions> {
+interface Queue<T, In = T> extends JobAdds<In, JobOptions & CallOptions> {
     readonly name: string;
     /**
      * Starts a worker. A job is done when its handler returns. If the handler throws, the job runs again after a delay,
@@ -1416,14 +1444,14 @@ interface Queue<T> extends JobAdds<T, JobOptions & CallOptions> {
      * Adds a job with this value at each time, unless the last one is still waiting, delayed or running. The same
      * arguments change nothing, and others replace the schedule of this name.
      */
-    schedule(name: string, value: T, options: ScheduleOptions): Promise<void>;
+    schedule(name: string, value: In, options: ScheduleOptions): Promise<void>;
     /** Ends a schedule, and leaves its jobs. False if no schedule has this name. */
     unschedule(name: string, options?: CallOptions): Promise<boolean>;
     /** The schedules in the order of their names. */
     schedules(options?: CallOptions): Promise<ScheduleInfo<T>[]>;
 }
 /** A queue in a transaction. Its changes take effect exactly if the transaction commits. */
-interface TransactionQueue<T> extends JobAdds<T, JobOptions> {
+interface TransactionQueue<T, In = T> extends JobAdds<In, JobOptions> {
     /**
      * Finishes the job of a handler, so that the transaction's writes happen once. The transaction fails with
      * `LeaseLostError` if the lease is lost.
@@ -1431,12 +1459,15 @@ interface TransactionQueue<T> extends JobAdds<T, JobOptions> {
     finish(job: Job<T>): Promise<void>;
 }
 interface DatabaseQueues {
+    /** Without a schema, a Date is read as a string. */
+    queue<T>(name: NameIfJsonChanges<T>, options?: PlainJson<QueueOptions<T>>): Queue<AsJson<T>, JsonInput<T>>;
     /** Returns a handle to a job queue, without sending a request. */
-    queue<T = unknown>(name: string, options?: QueueOptions<T>): Queue<T>;
+    queue<T = unknown, Input = unknown>(name: string, options?: QueueOptions<T, Input>): Queue<T, SchemaInput<T, Input>>;
 }
 interface TransactionQueues {
+    queue<T>(name: NameIfJsonChanges<T>, options?: PlainJson<QueueOptions<T>>): TransactionQueue<AsJson<T>, JsonInput<T>>;
     /** Opens a queue in the transaction. Pass its name, or a queue of the database to use its options. */
-    queue<T = unknown>(queue: string | Queue<T>, options?: QueueOptions<T>): TransactionQueue<T>;
+    queue<T = unknown, Input = unknown>(queue: string | Queue<T, Input>, options?: QueueOptions<T, Input>): TransactionQueue<T, SchemaInput<T, Input>>;
 }
 
 /**
@@ -1445,13 +1476,12 @@ interface TransactionQueues {
  *
  * Every call returns a promise. It rejects with one of the classes of errors.ts, whose `retry` says whether the call
  * may be repeated. A key is text, which is sent as UTF-8, bytes or a tuple. A missing value is `undefined`, never
- * `null`, which is a JSON value. `K` is the type of the keys in results. Runs on Bun, Node and Deno.
+ * `null`, which is a JSON value. `T` is the type of the values that reads return, `In` of those that writes take, and
+ * `K` of the keys in results. Runs on Bun, Node and Deno.
  */
 
 /** The version of a key. Every write of the key creates a greater one, even with the same value. */
 type Version = bigint;
-/** The result of `put`: the new version, or void if the cluster does not report versions. */
-type ToldVersion = Version | void;
 /**
  * The consistency of a read.
  *
@@ -1481,10 +1511,10 @@ interface GetOptions extends ReadOptions, VerifyOptions {
  * of the fields.
  */
 interface Condition<T> {
-    readonly ifAbsent?: true;
-    readonly ifPresent?: true;
+    readonly ifAbsent?: boolean;
+    readonly ifPresent?: boolean;
     /**
-     * The version that the key must have, or null if the key must be absent. Undefined means no condition, so write
+     * The version that the key must have, or null if the key must be absent. Undefined is refused, so write
      * `seen?.version ?? null`. A string is the decimal text that a version becomes in JSON.
      */
     readonly ifVersion?: Version | string | null;
@@ -1498,13 +1528,13 @@ interface Lifetime {
 /** When a key expires. Give at most one of the fields. Without any, the key never expires. */
 interface Expiry extends Lifetime {
     /** Keeps the expiry of the previous value. */
-    readonly keepTtl?: true;
+    readonly keepTtl?: boolean;
 }
 /**
  * Computes a key's new value from its present one, which is undefined if the key is absent. It may be called several
  * times, so it should have no side effects.
  */
-type Updater<T> = (value: T | undefined) => T | PromiseLike<T>;
+type Updater<T, In = T> = (value: T | undefined) => In | PromiseLike<In>;
 interface PutOptions<T> extends KeyOptions, Condition<T>, Expiry {
 }
 interface DeleteOptions<T> extends KeyOptions, Condition<T> {
@@ -1522,15 +1552,15 @@ interface Metadata {
     readonly version: Version;
     readonly expiresAt: Date | null;
 }
-interface ScanOptions extends KeyOptions {
+interface ScanOptions<K = string> extends KeyOptions {
     /** Returns only the keys of this partition of a quorum bucket, from 0 to 63, so that workers can share a scan. */
     readonly partition?: number | undefined;
     /** Returns only keys that begin with this prefix. A tuple matches whole parts. */
-    readonly prefix?: Key;
+    readonly prefix?: PrefixFor<K>;
     /** The lower bound of the keys, inclusive. */
-    readonly start?: Key;
+    readonly start?: PrefixFor<K> | undefined;
     /** The upper bound of the keys, exclusive. */
-    readonly end?: Key;
+    readonly end?: PrefixFor<K> | undefined;
     /** Returns the keys in descending order. */
     readonly reverse?: boolean;
     readonly limit?: number;
@@ -1541,34 +1571,17 @@ interface ScanOptions extends KeyOptions {
      */
     readonly versions?: boolean;
 }
-interface PageOptions extends Omit<ScanOptions, "versions"> {
+interface PageOptions<K = string> extends Omit<ScanOptions<K>, "versions"> {
     /** The most entries of the page (default: 100). */
     readonly limit?: number;
     /** The `cursor` of the previous page. Null and the empty text mean the first page. */
     readonly after?: string | null | undefined;
 }
 /**
- * The promise that `put` returns. It resolves to the version that was written.
- *
- * It also counts as a `Promise<void>`, which `put` returned in earlier releases. `VersionCallback` is not a plain
- * function type, so that the compiler accepts callbacks for either promise.
- */
-interface Written<V> {
-    then<A = V, B = never>(onfulfilled?: VersionCallback<V, A | PromiseLike<A>> | null, onrejected?: ((reason: any) => B | PromiseLike<B>) | null): Promise<A | B>;
-    catch<B = never>(onrejected?: ((reason: any) => B | PromiseLike<B>) | null): Written<V | B>;
-    finally(onfinally?: (() => void) | null): Written<V>;
-    readonly [Symbol.toStringTag]: string;
-}
-interface VersionCallback<V, R> {
-    (value: V): R;
-    readonly __version?: never;
-}
-/**
  * The result of one step of a batch: the value or the error of the method with the same name.
  *
  * `version` is the version that the step has written, for a later `ifVersion`. All steps of an atomic batch have the
- * same one. It is not enumerable, so copies and JSON leave it out. It is undefined for a `check`, which writes nothing,
- * and while a node of the cluster runs an older build.
+ * same one. It is not enumerable, so copies and JSON leave it out. It is undefined for a `check`, which writes nothing.
  */
 type StepResult = {
     readonly kind: "done";
@@ -1595,21 +1608,22 @@ interface CommitOptions extends KeyOptions {
     readonly atomic?: boolean;
 }
 /** Writes that are sent together. Unless the batch is committed with `atomic`, each succeeds or fails by itself. */
-interface Batch<T> {
+interface Batch<In, K = string> {
     readonly size: number;
-    put(key: Key, value: T, options?: Condition<T> & Expiry): this;
-    delete(key: Key, options?: Condition<T>): this;
-    increment(key: Key, by?: number | bigint, options?: Lifetime): this;
-    append(key: Key, piece: string | Uint8Array): this;
+    put(key: KeyFor<K>, value: In, options?: Condition<In> & Expiry): this;
+    delete(key: KeyFor<K>, options?: Condition<In>): this;
+    increment(key: KeyFor<K>, by?: number | bigint, options?: Lifetime): this;
+    append(key: KeyFor<K>, piece: string | Uint8Array): this;
     /** Adds a condition without a write. An atomic batch is executed only if this condition holds too. */
-    check(key: Key, condition: Condition<T>): this;
+    check(key: KeyFor<K>, condition: Condition<In>): this;
     /**
-     * Sends the batch, and returns a result for each step, in order. A batch can be committed only once. If an atomic
+     * Sends the batch, and returns a result for each step, in order. A batch can be committed only once. In a plain
+     * batch, a condition that does not hold is a result, and any other failure rejects with a `BatchError`. If an atomic
      * batch fails, the whole call rejects.
      */
     commit(options?: CommitOptions): Promise<readonly StepResult[]>;
 }
-interface BucketOptions<T, K = string> {
+interface BucketOptions<T, K = string, Input = unknown> {
     /**
      * Gives the `key` of entries and events as a tuple; a key that is not one is then an error. Name the type of the keys
      * with it: `db.bucket<Order, Tuple>("orders", { keys: "tuple" })`.
@@ -1618,105 +1632,102 @@ interface BucketOptions<T, K = string> {
     /** Converts values to bytes and back: `json()` (the default), `text`, `bytes`, or a codec of your own. */
     readonly codec?: Codec<T>;
     /** Checks values before they are written and after they are read: zod, valibot, arktype, or any Standard Schema. */
-    readonly schema?: StandardSchema<T>;
+    readonly schema?: StandardSchema<T, Input>;
     /** The default consistency of reads from this bucket. */
     readonly read?: ReadMode;
     /** The default level of the reads and writes of this handle. */
     readonly level?: Level | undefined;
 }
-interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, K>, BucketCollections<T> {
+interface Bucket<T, K = string, In = T> extends BucketIntegrity<T, K, In>, BucketQueries<T, K>, BucketCollections<T, K, In> {
     readonly name: string;
-    get(key: Key, options?: GetOptions): Promise<T | undefined>;
+    get(key: KeyFor<K>, options?: GetOptions): Promise<T | undefined>;
     /** Returns the value with its version, for a later `ifVersion`. The read is always linearizable. */
-    getVersioned(key: Key, options?: KeyOptions): Promise<Versioned<T> | undefined>;
+    getVersioned(key: KeyFor<K>, options?: KeyOptions): Promise<Versioned<T> | undefined>;
     /** Returns the values in the order of the keys. Each key is read separately, so the result is not a snapshot. */
-    getMany(keys: readonly Key[], options?: GetOptions): Promise<(T | undefined)[]>;
+    getMany(keys: readonly KeyFor<K>[], options?: GetOptions): Promise<(T | undefined)[]>;
     /** Like `getMany`, with the version of each value for a later `ifVersion`. The reads are always linearizable. */
-    getManyVersioned(keys: readonly Key[], options?: KeyOptions): Promise<(Versioned<T> | undefined)[]>;
-    has(key: Key, options?: ReadOptions): Promise<boolean>;
-    metadata(key: Key, options?: KeyOptions): Promise<Metadata | undefined>;
+    getManyVersioned(keys: readonly KeyFor<K>[], options?: KeyOptions): Promise<(Versioned<T> | undefined)[]>;
+    has(key: KeyFor<K>, options?: ReadOptions): Promise<boolean>;
+    metadata(key: KeyFor<K>, options?: KeyOptions): Promise<Metadata | undefined>;
     /**
      * Returns one field of a JSON value, which the server extracts. Paths look like `address.city`, `tags[0]` or
      * `["any.name"]`. Rejects with NOT_JSON if the value is not JSON.
      */
-    path<F = unknown>(key: Key, path: string, options?: ReadOptions): Promise<F | undefined>;
-    /**
-     * Stores a value and returns its new version, for a later `ifVersion`. The version is undefined while a node of the
-     * cluster runs an older build.
-     */
-    put<V = ToldVersion>(key: Key, value: T, options?: PutOptions<T>): Written<undefined extends V ? V : ToldVersion>;
-    put(key: Key, value: T, options?: PutOptions<T>): Promise<void>;
+    path<F = unknown>(key: KeyFor<K>, path: string, options?: ReadOptions): Promise<F | undefined>;
+    /** Stores a value and returns its new version, for a later `ifVersion`. */
+    put(key: KeyFor<K>, value: In, options?: PutOptions<In>): Promise<Version>;
     /**
      * Replaces the value with the result of `change`, and returns the new value. After a concurrent write, `change` is
-     * called again with the newer value, until the timeout. The key keeps its expiry unless the options set one.
+     * called again with the newer value, until the timeout. The key keeps its expiry unless the options set one, and
+     * the value keeps the fields that the schema does not know.
      */
-    update(key: Key, change: Updater<T>, options?: KeyOptions & Expiry): Promise<T>;
+    update(key: KeyFor<K>, change: Updater<T, In>, options?: KeyOptions & Expiry): Promise<T>;
     /** Stores a value and returns the previous one. */
-    swap(key: Key, value: T, options?: PutOptions<T>): Promise<T | undefined>;
+    swap(key: KeyFor<K>, value: In, options?: PutOptions<In>): Promise<T | undefined>;
     /**
      * Stores many values, not atomically. If one fails, the call rejects with the first error, and others may have been
      * written. It copies only the list of an array, Map or Set, so leave the entries, keys and values unchanged until the
      * call ends. A generator is read as the writes proceed, and may reuse its objects.
      */
-    putMany(entries: Iterable<readonly [Key, T]>, options?: PutOptions<T>): Promise<void>;
+    putMany(entries: Iterable<readonly [KeyFor<K>, In]>, options?: PutOptions<In>): Promise<void>;
     /** Deletes a key, and returns whether it existed. */
-    delete(key: Key, options?: DeleteOptions<T>): Promise<boolean>;
+    delete(key: KeyFor<K>, options?: DeleteOptions<In>): Promise<boolean>;
     /** Deletes a key, and returns its previous value. */
-    take(key: Key, options?: DeleteOptions<T>): Promise<T | undefined>;
+    take(key: KeyFor<K>, options?: DeleteOptions<In>): Promise<T | undefined>;
     /** Deletes many keys, not atomically. Returns the number of keys that existed. */
-    deleteMany(keys: readonly Key[], options?: DeleteOptions<T>): Promise<number>;
+    deleteMany(keys: readonly KeyFor<K>[], options?: DeleteOptions<In>): Promise<number>;
     /**
      * Deletes the keys of a prefix or range, or all keys, in steps and not atomically. Returns how many it deleted.
      * `timeoutMs` applies to each step.
      */
-    clear(options?: CountOptions): Promise<number>;
+    clear(options?: CountOptions<K>): Promise<number>;
     /** Appends to the value, and returns its new length in bytes. */
-    append(key: Key, piece: string | Uint8Array, options?: KeyOptions): Promise<number>;
+    append(key: KeyFor<K>, piece: string | Uint8Array, options?: KeyOptions): Promise<number>;
     /**
      * Adds to a 64-bit decimal integer, and returns the new value in the type of `by`. An absent key counts as 0. A
      * `bigint` result is exact. A `number` is rounded if the value is beyond `Number.MAX_SAFE_INTEGER` in either
      * direction. A counter that the call creates gets the expiry of the options. An existing one keeps its own, or none.
      */
-    increment(key: Key, by?: number, options?: KeyOptions & Lifetime): Promise<number>;
-    increment(key: Key, by: bigint, options?: KeyOptions & Lifetime): Promise<bigint>;
+    increment(key: KeyFor<K>, by?: number, options?: KeyOptions & Lifetime): Promise<number>;
+    increment(key: KeyFor<K>, by: bigint, options?: KeyOptions & Lifetime): Promise<bigint>;
     /**
      * Sets one field of a JSON value atomically, and keeps the expiry and the bytes of all other fields. The path is
-     * written as for `path`. Returns false if the key or the field's parent object is absent. The server's schema checks
-     * the result, but the bucket's option `schema` does not.
+     * written as for `path`. Returns false if the key or the field's parent object is absent. With the option `schema`,
+     * it locks and reads the key to validate the whole value.
      */
-    setPath(key: Key, path: string, value: unknown, options?: KeyOptions): Promise<boolean>;
+    setPath(key: KeyFor<K>, path: string, value: unknown, options?: KeyOptions): Promise<boolean>;
     readonly schemas: Schemas<K>;
     /** Rewrites all values with a function, and keeps their expiry. It never overwrites a write of another client. */
-    migrate<Old = unknown>(change: Migration<T, Old, K>, options?: MigrateOptions<Old>): Promise<MigrationProgress>;
+    migrate<Old = unknown>(change: Migration<In, Old, K>, options?: MigrateOptions<Old, K>): Promise<MigrationProgress>;
     /**
      * Runs a command on one key by its name, such as `setrange` or `bitcount`, with the arguments that follow the key in
      * RESP. It works on the stored bytes, without the bucket's codec and schema. A write is executed once, and a read is
      * linearizable.
      */
-    call(name: string, key: Key, args?: readonly CallArgument[], options?: KeyOptions): Promise<CallResult>;
-    batch(): Batch<T>;
+    call(name: string, key: KeyFor<K>, args?: readonly CallArgument[], options?: KeyOptions): Promise<CallResult>;
+    batch(): Batch<In, K>;
     /** Delivers every committed change of a key, a prefix or, without a target, the bucket. `since: null` means now. */
-    watch(target?: WatchTarget, options?: WatchArguments): Watcher<T, K>;
+    watch(target?: WatchTarget<K>, options?: WatchArguments): Watcher<T, K>;
     /**
      * Delivers every committed change of a key or prefix exactly once, in order for each key. It continues across
      * failovers and lost connections. The bucket needs the setting `changes`.
      */
-    watch(target: WatchTarget, options?: WatchOptions): Watcher<T, K>;
+    watch(target: WatchTarget<K>, options?: WatchOptions): Watcher<T, K>;
     /** Returns the bucket as it was at a past time, without sending a request. Needs the bucket setting `history`. */
     at(time: PastTime): PastBucket<T, K>;
     /** Lists the retained versions of a key, newest first. Needs the bucket setting `history`. */
-    versions(key: Key, options?: VersionsOptions): AsyncIterableIterator<KeyVersion<T>>;
+    versions(key: KeyFor<K>, options?: VersionsOptions): AsyncIterableIterator<KeyVersion<T>>;
     /**
      * Lists the keys whose value or expiry differs between two moments, in key order. `to` defaults to now. Needs the
      * bucket setting `history`.
      */
-    changes(from: PastTime, to?: PastTime, options?: DifferenceOptions): AsyncIterableIterator<Difference<T, K>>;
+    changes(from: PastTime, to?: PastTime, options?: DifferenceOptions<K>): AsyncIterableIterator<Difference<T, K>>;
     /** Sets the expiry, in milliseconds from now or as a date. Returns false if the key does not exist. */
-    expire(key: Key, when: number | Date | Lifetime, options?: KeyOptions): Promise<boolean>;
+    expire(key: KeyFor<K>, when: number | Date | Lifetime, options?: KeyOptions): Promise<boolean>;
     /** Removes the expiry. Returns false if the key does not exist or has no expiry. */
-    persist(key: Key, options?: KeyOptions): Promise<boolean>;
+    persist(key: KeyFor<K>, options?: KeyOptions): Promise<boolean>;
     /** Returns the milliseconds until the key expires, or null if it never does. */
-    ttl(key: Key, options?: ReadOptions): Promise<number | null | undefined>;
+    ttl(key: KeyFor<K>, options?: ReadOptions): Promise<number | null | undefined>;
     /**
      * Lists the entries of all shards, in the byte order of their keys. Pages are fetched as they are consumed, and
      * `timeoutMs` applies to each page. Leaving the loop ends the scan at the server.
@@ -1724,32 +1735,32 @@ interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, 
      * On a single node the scan shows one moment. In a cluster it returns every key that exists throughout, and may or
      * may not see concurrent writes. Use `snapshot` to scan one moment there.
      */
-    scan(options: ScanOptions & {
+    scan(options: ScanOptions<K> & {
         readonly keysOnly: true;
     }): AsyncIterableIterator<KeyEntry<K>>;
-    scan(options: ScanOptions & {
+    scan(options: ScanOptions<K> & {
         readonly versions: true;
     }): AsyncIterableIterator<VersionedEntry<T, K>>;
-    scan(options: ScanOptions & {
+    scan(options: ScanOptions<K> & {
         readonly keysOnly: false;
     }): AsyncIterableIterator<Entry<T, K>>;
-    scan(options: ScanOptions & {
+    scan(options: ScanOptions<K> & {
         readonly keysOnly: boolean;
     }): AsyncIterableIterator<KeyEntry<K>>;
-    scan(options?: ScanOptions): AsyncIterableIterator<Entry<T, K>>;
+    scan(options?: ScanOptions<K>): AsyncIterableIterator<Entry<T, K>>;
     /** Returns one page of a scan, and a cursor with which any client can fetch the next one later. */
-    scanPage(options: PageOptions & {
+    scanPage(options: PageOptions<K> & {
         readonly keysOnly: false;
     }): Promise<Page<Entry<T, K>>>;
-    scanPage(options: PageOptions & {
+    scanPage(options: PageOptions<K> & {
         readonly keysOnly: boolean;
     }): Promise<Page<KeyEntry<K>>>;
-    scanPage(options?: PageOptions): Promise<Page<Entry<T, K>>>;
+    scanPage(options?: PageOptions<K>): Promise<Page<Entry<T, K>>>;
     /** Counts the keys of the bucket, or those of a prefix or range. The node walks over them, and sends the number. */
-    count(options?: CountOptions): Promise<number>;
+    count(options?: CountOptions<K>): Promise<number>;
 }
-type WatchTarget = Key | {
-    readonly prefix: Key;
+type WatchTarget<K = string> = KeyFor<K> | {
+    readonly prefix: PrefixFor<K>;
 };
 /** `WatchOptions` itself has no null, because programs read its `since` as a string. */
 type WatchArguments = Omit<WatchOptions, "since"> & {
@@ -1783,19 +1794,19 @@ interface Watcher<T, K = string> extends AsyncIterableIterator<WatchEvent<T, K>>
     close(): void;
 }
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
-interface TransactionBucket<T, K = string> extends Pick<Bucket<T, K>, "count" | "expire" | "find" | "get" | "getMany" | "has" | "name" | "path" | "persist" | "scanPage" | "ttl">, Pick<Bucket<T, K>, "append" | "call" | "clear" | "delete" | "deleteMany" | "increment" | "putMany" | "setPath" | "swap" | "take">, BucketCollections<T> {
+interface TransactionBucket<T, K = string, In = T> extends Pick<Bucket<T, K, In>, "count" | "expire" | "find" | "get" | "getMany" | "has" | "name" | "path" | "persist" | "scanPage" | "ttl">, Pick<Bucket<T, K, In>, "append" | "call" | "clear" | "delete" | "deleteMany" | "increment" | "putMany" | "setPath" | "swap" | "take">, BucketCollections<T, K, In> {
     /** Adds a new key to a ledger. It has no result, because the record gets its number only at the commit. */
-    add(key: Key, value: T): Promise<unknown>;
-    put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
+    add(key: KeyFor<K>, value: In): Promise<unknown>;
+    put(key: KeyFor<K>, value: In, options?: Condition<In> & Expiry): Promise<void>;
     /** Each page includes the writes that the transaction had made when the page was fetched. */
-    scan(options: TransactionScanOptions & {
+    scan(options: TransactionScanOptions<K> & {
         readonly keysOnly: true;
     }): AsyncIterableIterator<KeyEntry<K>>;
-    scan(options?: TransactionScanOptions & {
+    scan(options?: TransactionScanOptions<K> & {
         readonly keysOnly?: false;
     }): AsyncIterableIterator<Entry<T, K>>;
 }
-type TransactionScanOptions = Pick<ScanOptions, "end" | "limit" | "prefix" | "reverse" | "start">;
+type TransactionScanOptions<K = string> = Pick<ScanOptions<K>, "end" | "limit" | "prefix" | "reverse" | "start">;
 interface LockOptions {
     /** The bucket of the keys. It may be left out if the function has opened exactly one bucket. */
     readonly bucket?: string | {
@@ -1807,22 +1818,28 @@ interface LockOptions {
 interface Transaction extends TransactionQueues {
     /** 1 in the first run of the function, 2 in its first repetition, and so on. */
     readonly attempt: number;
+    bucket<T, K = string>(name: NameIfJsonChanges<T>, options?: PlainJson<Omit<BucketOptions<T, K>, "level" | "read">>): TransactionBucket<AsJson<T>, K, JsonInput<T>>;
     /** Opens a bucket in the transaction. Pass its name, or a bucket of the database to use its codec and schema. */
-    bucket<T = unknown, K = string>(bucket: string | Bucket<T, K>, options?: Omit<BucketOptions<T, K>, "level" | "read">): TransactionBucket<T, K>;
+    bucket<T = unknown, K = string, Input = unknown>(bucket: string | Bucket<T, K, Input>, options?: Omit<BucketOptions<T, K, Input>, "level" | "read">): TransactionBucket<T, K, SchemaInput<T, Input>>;
     /**
      * Waits for locks on the keys, and holds them until the transaction ends. Lock contended keys before you read them,
      * so that the function need not run again.
      */
     lock(keys: readonly Key[], options?: LockOptions): Promise<void>;
+    /**
+     * Runs calls through `db` that are meant to stand alone, such as a count of failed logins. Each attempt repeats them,
+     * and no rollback undoes them.
+     */
+    outside<R>(work: () => R | PromiseLike<R>): Promise<R>;
 }
 /**
  * A moment of a history: a date, milliseconds since 1970, or a version. A time includes all writes of its millisecond.
  */
 type PastTime = Date | number | Version;
-type CountOptions = KeyOptions & Pick<ScanOptions, "end" | "prefix" | "start">;
+type CountOptions<K = string> = KeyOptions & Pick<ScanOptions<K>, "end" | "prefix" | "start">;
 /** A bucket at one moment. Expiry is judged as of that moment. Every call may reject with HISTORY_GONE. */
 interface PastBucket<T, K = string> extends Pick<Bucket<T, K>, "call" | "get" | "getMany" | "getManyVersioned" | "getVersioned" | "has" | "metadata" | "name" | "path" | "scan" | "scanPage"> {
-    count(options?: CountOptions): Promise<number>;
+    count(options?: CountOptions<K>): Promise<number>;
 }
 /**
  * All buckets at one moment. The database retains replaced values until the snapshot is closed or is older than the
@@ -1832,6 +1849,7 @@ interface Snapshot extends AsyncDisposable {
     /** The snapshot shows exactly the writes up to and including this version. */
     readonly version: Version;
     readonly time: Date;
+    bucket<T, K = string>(name: NameIfJsonChanges<T>, options?: PlainJson<BucketOptions<T, K>>): PastBucket<AsJson<T>, K>;
     bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): PastBucket<T, K>;
     /** Releases the snapshot. It never rejects: if no node answers, the snapshot ends when its lease expires. */
     close(): Promise<void>;
@@ -1862,14 +1880,14 @@ interface Difference<T, K = string> {
     /** Only if the key is a collection at the later moment, or was one until its deletion. */
     readonly keyType?: CollectionType;
 }
-type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "level" | "partition" | "versions">;
+type DifferenceOptions<K = string> = Omit<ScanOptions<K>, "keysOnly" | "level" | "partition" | "versions">;
 /** A bucket with its settings. A setting that is not set is absent. */
 interface BucketInfo extends Partial<ShownSettings<"field">> {
     readonly name: string;
     readonly durability: string;
     /** The shard of a bucket with the placement `single`. */
     readonly shard?: number;
-    /** The number of shards over which its keys lie. A node of an earlier release reports neither this nor `slots`. */
+    /** The number of shards over which its keys lie. */
     readonly width?: number;
     /** Whether the slots of Redis Cluster place its keys. */
     readonly slots?: boolean;
@@ -1884,7 +1902,10 @@ interface AlterOptions extends CallOptions, SettingOptions<true> {
 }
 /** The settings of a new bucket, including those that cannot be changed later. */
 interface CreateOptions extends AlterOptions, SettingOptions<false> {
-    /** If the bucket exists, leaves it unchanged. Rejects only if it should be a ledger or a state, and is not. */
+    /**
+     * If the bucket exists, leaves it unchanged. Rejects if it lacks a durability, default expiry, history, change feed
+     * or integrity that the call asks for.
+     */
     readonly ifAbsent?: boolean;
 }
 interface Buckets extends BucketMoves {
@@ -1908,16 +1929,18 @@ interface Buckets extends BucketMoves {
     count(name: string, options?: CallOptions): Promise<number>;
 }
 interface Database extends AsyncDisposable, DatabaseIntegrity, DatabaseGrowth, DatabaseQueues, DatabaseMessages {
+    /** Without a schema, JSON gives a Date back as a string. Writes take both. */
+    bucket<T, K = string>(name: NameIfJsonChanges<T>, options?: PlainJson<BucketOptions<T, K>>): Bucket<AsJson<T>, K, JsonInput<T>>;
     /** Returns a handle to a bucket, without sending a request. If the bucket does not exist, the first call rejects. */
-    bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): Bucket<T, K>;
+    bucket<T = unknown, K = string, Input = unknown>(name: string, options?: BucketOptions<T, K, Input>): Bucket<T, K, SchemaInput<T, Input>>;
     readonly buckets: Buckets;
     /** Takes a snapshot that includes every write acknowledged so far. Close it, or declare it with `await using`. */
     snapshot(options?: CallOptions): Promise<Snapshot>;
     status(options?: CallOptions): Promise<DatabaseStatus>;
     /**
      * Runs a function as one strictly serializable transaction, and returns its value. If it throws, nothing is written.
-     * After a conflict or a failover it runs again, so it should have no effects outside of `tx`. `timeoutMs` covers all
-     * attempts.
+     * After a conflict or a failover it runs again, so it cannot write through `db`, nor to a bucket that it reads
+     * through `db`. `timeoutMs` covers all attempts.
      */
     transaction<R>(work: (tx: Transaction) => R | PromiseLike<R>, options?: CallOptions): Promise<R>;
     /** Closes the database. Open calls finish all their steps within their timeouts, and later calls reject. */
@@ -2155,6 +2178,11 @@ declare class DeadlineExceededError extends DeadlineExceededError_base {
 declare const CancelledError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"CANCELLED">;
 declare class CancelledError extends CancelledError_base {
 }
+/** A step of a batch that is not atomic has failed. The error has the class and the code of that failure. */
+interface BatchError extends EnvelopeError {
+    /** The result of every step, in order. The steps that are done stay done. */
+    readonly results: readonly StepResult[];
+}
 /** The bucket's schema rejects a value that was written or read. */
 declare class SchemaError extends InvalidArgumentError {
     readonly issues: readonly SchemaIssue[];
@@ -2175,6 +2203,8 @@ declare class PermanentJobError extends Error {
  */
 declare function errorOf(code: ErrorCode, message: string, retry?: Retry, cause?: unknown): EnvelopeError;
 
+/** Converts keys, names, times and conditions of a caller to their form on the wire. */
+
 /** Returns the bytes under which a tuple is stored, for other protocols. */
 declare function encodeTuple(tuple: Tuple): Uint8Array;
 /** Returns the tuple of a stored key. Throws INVALID_ARGUMENT if the key is not a tuple. */
@@ -2187,4 +2217,4 @@ declare function decodeTuple(key: Uint8Array): Tuple;
 declare function structured<T>(): Codec<T>;
 
 export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, DuplicateError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, LeaseLostError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PermanentJobError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SchemaViolationError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text };
-export type { AlterOptions, Batch, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseMessages, DatabaseQueues, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, Job, JobAdds, JobCounts, JobInfo, JobListOptions, JobOptions, JobState, JobWorker, JsonSchema, Key, KeyEntry, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, MemberInfo, MemberSet, Message, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NearestOptions, Neighbour, Operators, Page, PageOptions, PastBucket, PastTime, PlanOptions, PublishOptions, PutOptions, Query, Queue, QueueOptions, ReadMode, ReadOptions, Retry, ScanOptions, ScheduleInfo, ScheduleOptions, SchemaCheckOptions, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, SubscribeOptions, Subscription, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionQueue, TransactionQueues, TransactionScanOptions, TrustOptions, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, WorkOptions, WorkerCloseOptions, Written };
+export type { AlterOptions, AsJson, Batch, BatchError, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseMessages, DatabaseQueues, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, Job, JobAdds, JobCounts, JobInfo, JobListOptions, JobOptions, JobState, JobWorker, JsonInput, JsonSchema, Key, KeyEntry, KeyFor, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, MemberInfo, MemberSet, Message, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NameIfJsonChanges, NearestOptions, Neighbour, Operators, Page, PageOptions, PastBucket, PastTime, PlainJson, PlanOptions, PrefixFor, PublishOptions, PutOptions, Query, Queue, QueueOptions, ReadMode, ReadOptions, Retry, ScanOptions, ScheduleInfo, ScheduleOptions, SchemaCheckOptions, SchemaInput, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, SubscribeOptions, Subscription, TlsOptions, Transaction, TransactionBucket, TransactionQueue, TransactionQueues, TransactionScanOptions, TrustOptions, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, WorkOptions, WorkerCloseOptions };

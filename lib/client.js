@@ -468,781 +468,44 @@ var init_errors2 = __esm(() => {
       share();
 });
 
-// src/core/bucket-kinds.ts
-function isQuorum(settings) {
-  return settings?.consistency === "quorum";
-}
-function isLedger(settings) {
-  return settings?.integrity === "ledger";
-}
-function isState(settings) {
-  return settings?.integrity === "state";
-}
-function isForQueues(settings) {
-  return settings.queues === "on";
-}
-function kindOf(settings) {
-  if (isQuorum(settings))
-    return "quorum";
-  if (isLedger(settings))
-    return "ledger";
-  if (isState(settings))
-    return "state";
-  if (isForQueues(settings))
-    return "queues";
-  return settings.placement === "single" ? "single" : "plain";
-}
-function supports(settings, capability) {
-  const row = CAPABILITIES[capability];
-  return !row.refusedBy.includes(kindOf(settings));
-}
-var RAFT_BUCKET = "a bucket with the consistency raft", orRaft = (other) => `${other}, or ${RAFT_BUCKET}`, CAPABILITIES;
-var init_bucket_kinds = __esm(() => {
-  CAPABILITIES = {
-    computedWrites: {
-      refusedBy: ["quorum"],
-      what: "a write that depends on the old value",
-      instead: orRaft("GET, SET and DEL if a concurrent write may be lost")
-    },
-    transactions: { refusedBy: ["quorum"], what: "a transaction", instead: orRaft("single commands or a pipeline") },
-    scripts: { refusedBy: ["quorum"], what: "a script", instead: orRaft("single commands") },
-    past: { refusedBy: ["quorum"], what: "a snapshot or history", instead: orRaft("GET and scans of the present") },
-    watches: { refusedBy: ["quorum"], what: "a watch of changes", instead: orRaft("scans") },
-    notifications: { refusedBy: ["quorum"], what: "a keyspace notification", instead: orRaft("PUBLISH after each write") },
-    tracking: { refusedBy: ["quorum"], what: "CLIENT TRACKING", instead: orRaft("a connection without a cache") },
-    indexes: { refusedBy: ["quorum", "queues"], what: "an index, a query or a vector search" },
-    schemas: { refusedBy: ["quorum", "queues"], what: "a schema" },
-    orderedSettings: { refusedBy: ["quorum"], what: "the setting" },
-    syncReads: { refusedBy: ["quorum"], what: "getSync or scanSync", instead: "get and scan" },
-    collections: {
-      refusedBy: ["quorum", "ledger", "state"],
-      what: "a collection",
-      because: "holds only strings",
-      instead: orRaft("strings only")
-    },
-    caching: { refusedBy: ["quorum", "ledger", "queues"], what: "eviction or a default expiry", because: "keeps its records" },
-    spreading: { refusedBy: ["queues"], what: "spreading over shards" },
-    removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
-    proofs: {
-      refusedBy: ["plain", "single", "quorum", "queues"],
-      what: "a root, a proof or a ledger (ROOT, PROVE, LEDGER)",
-      because: "keeps no hashes for proofs: it was not created with INTEGRITY ledger or state",
-      instead: "a bucket with the setting integrity"
-    }
-  };
-});
-
-// src/core/durability.ts
-function durabilityLevel(durability) {
-  if (durability === SYNC)
-    return "sync";
-  return durability === OS_DECIDES ? "os" : "interval";
-}
-function durabilityText(durability) {
-  const level = durabilityLevel(durability);
-  return level === "interval" ? `interval:${durability}` : level;
-}
-function parseDurability(text) {
-  if (text === "sync")
-    return SYNC;
-  if (text === "os")
-    return OS_DECIDES;
-  const digits = /^interval:([1-9][0-9]{0,4})$/.exec(text)?.[1];
-  const ms = Number(digits ?? Number.NaN);
-  return ms <= INTERVAL_MS_MAX ? ms : null;
-}
-var SYNC = 0, OS_DECIDES = 65535, INTERVAL_MS_MAX = 60000;
-
-// src/core/levels.ts
-function parseLevel(text) {
-  const word = text.toLowerCase().replace("-", "_");
-  return LEVELS.find((level) => level === word) ?? null;
-}
-function unknownLevel(text) {
-  return `unknown level ${JSON.stringify(text.slice(0, 32))}; a level is one, quorum, local_quorum or all`;
-}
-function levelProblem({
-  level,
-  partition
-}) {
-  if (level !== undefined && (typeof level !== "string" || parseLevel(level) === null))
-    return unknownLevel(String(level));
-  const isPartition = Number.isInteger(partition) && Number(partition) >= 0 && Number(partition) < PARTITION_COUNT;
-  return partition === undefined || isPartition ? null : `a partition is a whole number from 0 to ${PARTITION_COUNT - 1}`;
-}
-var LEVELS, QUORUM_FEATURE = 26, DEFAULT_REPLICAS = 3, REPLICAS_MAX = 9, PARTITION_COUNT = 64, QUORUM_LIMITS, NO_PARTITIONS = "only a quorum bucket has partitions; divide the scan by ranges of keys";
-var init_levels = __esm(() => {
-  LEVELS = ["quorum", "one", "local_quorum", "all"];
-  QUORUM_LIMITS = {
-    sweepBytesPerSecond: 16 * 1024 * 1024,
-    sweepIntervalMs: 3600000,
-    moveBytesPerSecond: 64 * 1024 * 1024,
-    hintBytes: 256 * 1024 * 1024
-  };
-});
-
-// src/core/text/units.ts
-function parseDuration(text) {
-  const match = /^(\d{1,15}(?:\.\d{1,6})?) ?(ms|s|m|h|d|w)?$/.exec(text.toLowerCase());
-  if (match === null)
-    return null;
-  const ms = Math.round(Number(match[1]) * UNIT_MS[match[2] ?? "ms"]);
-  return Number.isSafeInteger(ms) ? ms : null;
-}
-function parseByteSize(text) {
-  const match = /^(\d{1,16})\s*([a-z]*)$/i.exec(text);
-  const unit = BYTES_OF_SUFFIX[match?.[2]?.toLowerCase() ?? "none"];
-  if (match === null || unit === undefined)
-    return null;
-  const byteCount = Number(match[1]) * unit;
-  return Number.isSafeInteger(byteCount) ? byteCount : null;
-}
-var UNIT_MS, KIB = 1024, BYTES_OF_SUFFIX, TIMER_MS_MAX;
-var init_units = __esm(() => {
-  UNIT_MS = {
-    ms: 1,
-    s: 1000,
-    m: 60000,
-    h: 3600000,
-    d: 86400000,
-    w: 604800000
-  };
-  BYTES_OF_SUFFIX = {
-    "": 1,
-    kib: KIB,
-    mib: KIB * KIB,
-    gib: KIB * KIB * KIB,
-    tib: KIB * KIB * KIB * KIB
-  };
-  TIMER_MS_MAX = 2 ** 31 - 1;
-});
-
-// src/core/text/quantities.ts
-function scaled(value, scale) {
-  if (value === null || !Number.isFinite(value))
-    return UNKNOWN;
-  const [size, unit] = scale.findLast(([least]) => Math.abs(value) >= least * 0.9995) ?? scale[0];
-  const shown = value / size;
-  return `${Number(shown.toFixed(Math.abs(shown) >= 100 ? 0 : Math.abs(shown) >= 10 ? 1 : 2))}${unit}`;
-}
-function showBytes(byteCount) {
-  return scaled(byteCount, BYTES);
-}
-function showMs(ms) {
-  return ms === 0 ? "0 ms" : scaled(ms, TIMES);
-}
-function showRate(perSecond, unit = "ops") {
-  return perSecond === null ? UNKNOWN : `${scaled(perSecond, COUNTS)} ${unit}/s`;
-}
-function showCount(count, one, many = `${one}s`) {
-  return count === null ? UNKNOWN : `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
-}
-var UNKNOWN = "–", BYTES, COUNTS, TIMES;
-var init_quantities = __esm(() => {
-  BYTES = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"].map((unit, power) => [1024 ** power, ` ${unit}`]);
-  COUNTS = ["", "k", "M", "G"].map((unit, power) => [1000 ** power, unit]);
-  TIMES = [
-    [0.001, " µs"],
-    [1, " ms"],
-    [1000, " s"],
-    [60000, " min"],
-    [3600000, " h"],
-    [86400000, " d"]
-  ];
-});
-
-// src/core/bucket-settings.ts
-function limit(max, display) {
-  const parse = (text) => /^\d{1,15}$/.test(text) && Number(text) <= max ? Number(text) : null;
-  const syntax = `a whole number${max < COUNT_MAX ? ` up to ${max}` : ""}; 0 is no limit`;
-  return { form: "count", max, unset: 0, unsetText: "none", syntax, parse, show: Number, display };
-}
-function choice(words) {
-  return {
-    form: "text",
-    unset: words[0],
-    unsetText: words[0],
-    syntax: `${words.slice(0, -1).join(", ")} or ${words.at(-1)}`,
-    parse: (text) => words.find((word) => word === text.toLowerCase()) ?? null,
-    show: (value) => value,
-    display: String
-  };
-}
-function isLimit({ right }) {
-  return right === "cluster";
-}
-function whyFixed({ name }) {
-  const remedy = name === "placement" ? ", except by a move (BUCKET MOVE, buckets.move)" : "";
-  return `${name} cannot be changed after the bucket is created${remedy}`;
-}
-function parseSettings(given) {
-  const settings = {};
-  for (const [name, text] of Object.entries(given)) {
-    if (text === undefined)
-      continue;
-    const row = BUCKET_SETTINGS.find((known) => known.name === name);
-    if (row === undefined)
-      return `this build has no bucket setting ${JSON.stringify(name)}`;
-    const isText = typeof text !== "object" && (typeof text !== "boolean" || row.type !== GROUP);
-    const value = isText ? row.type.parse(String(text)) : null;
-    if (value === null)
-      return `${name} is ${row.type.syntax}`;
-    settings[row.field] = value;
-  }
-  return settings;
-}
-function settingsWhere(settings, test) {
-  const kept = BUCKET_SETTINGS.filter((row) => settings[row.field] !== undefined && test(row, settings[row.field]));
-  return Object.fromEntries(kept.map(({ field }) => [field, settings[field]]));
-}
-function isSet({ type }, value) {
-  return value !== type.unset;
-}
-function showSettings(settings, key) {
-  const present = BUCKET_SETTINGS.filter(({ field }) => settings[field] !== undefined);
-  return Object.fromEntries(present.map((row) => [row[key], row.type.show(settings[row.field])]));
-}
-function settingTexts(settings) {
-  return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
-}
-var HISTORY_FEATURE = 11, PLACEMENT_FEATURE = 22, INTEGRITY_FEATURE = 24, CACHE_FEATURE = 80, QUEUES_FEATURE = 160, GROUP_FEATURE = 221, DEFAULT_BATCH = 1000, DAY_MS = 86400000, RETENTION_MS_MAX, COUNT_MAX, BYTE_LIMIT, RETENTION, DURABILITY, BATCH, REPLICAS, LEVEL, MAXMEMORY_POLICY, SWITCH, GROUP, TABLE, BUCKET_SETTINGS, CHANGEABLE_SETTINGS, UNSET, CACHE_FIELDS, ORDERED_FIELDS;
-var init_bucket_settings = __esm(() => {
-  init_bucket_kinds();
-  init_levels();
-  init_units();
-  init_quantities();
-  RETENTION_MS_MAX = 36500 * DAY_MS;
-  COUNT_MAX = 10 ** 15 - 1;
-  BYTE_LIMIT = {
-    ...limit(COUNT_MAX, showBytes),
-    form: "size",
-    syntax: "a size like 4096 or 100MiB; 0 is no limit",
-    parse: parseByteSize
-  };
-  RETENTION = {
-    form: "duration",
-    unset: 0,
-    unsetText: "off",
-    syntax: "a duration such as 90s, 15m, 12h or 7d, at most 36500d; 0 turns it off",
-    parse(text) {
-      if (/^(on|true|yes)$/i.test(text))
-        return DAY_MS;
-      const ms = /^(off|false|no)$/i.test(text) ? 0 : parseDuration(text);
-      return ms === null || ms > RETENTION_MS_MAX ? null : ms;
-    },
-    show: Number,
-    display: showMs
-  };
-  DURABILITY = {
-    form: "text",
-    unset: -1,
-    unsetText: "as the node has it",
-    syntax: "sync, os or interval:<milliseconds up to 60000>",
-    parse: (text) => parseDurability(text.toLowerCase()),
-    show: durabilityText,
-    display: String
-  };
-  BATCH = {
-    ...limit(1e6, (count) => showCount(count, "record")),
-    syntax: `a whole number up to 1000000; 0 is the default, ${DEFAULT_BATCH}`
-  };
-  REPLICAS = {
-    ...limit(REPLICAS_MAX, String),
-    unsetText: String(DEFAULT_REPLICAS),
-    syntax: `a whole number up to ${REPLICAS_MAX}; 0 is the default, ${DEFAULT_REPLICAS}`
-  };
-  LEVEL = { ...choice(LEVELS), parse: parseLevel };
-  MAXMEMORY_POLICY = choice([
-    "noeviction",
-    "allkeys-lru",
-    "allkeys-lfu",
-    "allkeys-random",
-    "volatile-lru",
-    "volatile-lfu",
-    "volatile-random",
-    "volatile-ttl"
-  ]);
-  SWITCH = {
-    ...choice(["off", "on"]),
-    parse: (text) => /^(on|true|yes)$/i.test(text) ? "on" : /^(off|false|no)$/i.test(text) ? "off" : null
-  };
-  GROUP = {
-    form: "text",
-    unset: "",
-    unsetText: "none",
-    syntax: "a name of up to 64 ASCII letters, digits, hyphens and underscores",
-    parse: (text) => /^[\w-]{0,64}$/.test(text) ? text : null,
-    show: String,
-    display: String
-  };
-  TABLE = [
-    {
-      field: "durability",
-      name: "durability",
-      word: "durability",
-      label: "Durability",
-      description: "When a write is acknowledged.",
-      type: DURABILITY,
-      right: "admin",
-      feature: null,
-      isChangeable: false,
-      isCopiedToShards: false
-    },
-    {
-      field: "quotaBytes",
-      name: "quotaBytes",
-      word: "quota",
-      label: "Size limit",
-      description: "The bytes of all keys and values.",
-      type: BYTE_LIMIT,
-      right: "cluster",
-      feature: null,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "quotaKeys",
-      name: "quotaKeys",
-      word: "keys",
-      label: "Key limit",
-      description: "The number of keys.",
-      type: limit(COUNT_MAX, (count) => showCount(count, "key")),
-      right: "cluster",
-      feature: null,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "rate",
-      name: "rate",
-      word: "rate",
-      label: "Rate limit",
-      description: "Requests a second of clients without a login. Without a limit the node's setting applies.",
-      type: limit(1e7, showRate),
-      right: "cluster",
-      feature: null,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "historyMs",
-      name: "history",
-      word: "history",
-      label: "History",
-      description: "How long replaced and deleted values stay readable.",
-      type: RETENTION,
-      right: "admin",
-      feature: HISTORY_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: true
-    },
-    {
-      field: "changesMs",
-      name: "changes",
-      word: "changes",
-      label: "Changes",
-      description: "How long changes are kept for watches.",
-      type: RETENTION,
-      right: "admin",
-      feature: HISTORY_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: true
-    },
-    {
-      field: "placement",
-      name: "placement",
-      word: "placement",
-      label: "Placement",
-      description: "Whether the keys are spread over all shards, or lie in a single one.",
-      type: choice(["spread", "single"]),
-      right: "admin",
-      feature: PLACEMENT_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: false
-    },
-    {
-      field: "integrity",
-      name: "integrity",
-      word: "integrity",
-      label: "Integrity",
-      description: "A ledger only takes new keys and chains their hashes. A state keeps a Merkle root of its keys.",
-      type: choice(["none", "ledger", "state"]),
-      right: "admin",
-      feature: INTEGRITY_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: true
-    },
-    {
-      field: "batch",
-      name: "batch",
-      word: "batch",
-      label: "Batch",
-      description: "The number of records in each block of a ledger.",
-      type: BATCH,
-      right: "admin",
-      feature: INTEGRITY_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: true
-    },
-    {
-      field: "consistency",
-      name: "consistency",
-      word: "consistency",
-      label: "Consistency",
-      description: "Raft gives all writes one order. A quorum bucket takes writes on any node, also without a majority.",
-      type: choice(["raft", "quorum"]),
-      right: "admin",
-      feature: QUORUM_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: false
-    },
-    {
-      field: "replicas",
-      name: "replicas",
-      word: "replicas",
-      label: "Replicas",
-      description: "The number of nodes that store each key of a quorum bucket.",
-      type: REPLICAS,
-      right: "admin",
-      feature: QUORUM_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: false
-    },
-    {
-      field: "readLevel",
-      name: "readLevel",
-      word: "read",
-      label: "Read level",
-      description: "How many replicas of a quorum bucket answer a read that names no level.",
-      type: LEVEL,
-      right: "admin",
-      feature: QUORUM_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "writeLevel",
-      name: "writeLevel",
-      word: "write",
-      label: "Write level",
-      description: "How many replicas of a quorum bucket confirm a write that names no level.",
-      type: LEVEL,
-      right: "admin",
-      feature: QUORUM_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "evict",
-      name: "evict",
-      word: "evict",
-      label: "Eviction",
-      description: "Which keys make room when the quota is reached: none, any (lru), or those with an expiry.",
-      type: choice(["none", "lru", "expiring"]),
-      right: "admin",
-      feature: CACHE_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "defaultTtlMs",
-      name: "defaultTtl",
-      word: "ttl",
-      label: "Default expiry",
-      description: "The time to live of each put and each new key that names no expiry.",
-      type: RETENTION,
-      right: "admin",
-      feature: CACHE_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: true
-    },
-    {
-      field: "maxmemory",
-      name: "maxmemory",
-      word: "maxmemory",
-      label: "Redis's maxmemory",
-      description: "The size limit that CONFIG SET has set. It holds in addition to the quota.",
-      type: BYTE_LIMIT,
-      right: "admin",
-      feature: CACHE_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "maxmemoryPolicy",
-      name: "maxmemoryPolicy",
-      word: "maxmemory-policy",
-      label: "Redis's maxmemory-policy",
-      description: "The policy that CONFIG SET has set. It evicts keys only under maxmemory.",
-      type: MAXMEMORY_POLICY,
-      right: "admin",
-      feature: CACHE_FEATURE,
-      isChangeable: true,
-      isCopiedToShards: false
-    },
-    {
-      field: "queues",
-      name: "queues",
-      word: "queues",
-      label: "Queues",
-      description: "Whether the bucket holds the job queues of the typed client. It then lies in a single shard.",
-      type: SWITCH,
-      right: "admin",
-      feature: QUEUES_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: false
-    },
-    {
-      field: "group",
-      name: "group",
-      word: "group",
-      label: "Group",
-      description: "A new bucket with a group lies in a single shard: that of the group's oldest bucket.",
-      type: GROUP,
-      right: "admin",
-      feature: GROUP_FEATURE,
-      isChangeable: false,
-      isCopiedToShards: false
-    }
-  ];
-  BUCKET_SETTINGS = TABLE;
-  CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => isChangeable);
-  UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset]));
-  CACHE_FIELDS = ["evict", "defaultTtlMs", "maxmemory", "maxmemoryPolicy"];
-  ORDERED_FIELDS = [
-    "quotaBytes",
-    "quotaKeys",
-    "historyMs",
-    "changesMs",
-    "placement",
-    "integrity",
-    "queues",
-    "group",
-    ...CACHE_FIELDS
-  ];
-});
-
-// src/client/known-options.ts
-function checkOptions(of, options) {
-  if (typeof options !== "object" || options === null) {
-    throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
-  }
-  const known = OPTIONS[of];
-  for (const name in options) {
-    if (Object.hasOwn(known, name) || of === "buckets.create" && isHarmlessPlace(options, name))
-      continue;
-    if (name === "verify")
-      refuseVerify(options);
-    else if (STRICT.has(of))
-      throw new InvalidArgumentError(`${of} has no option '${name}'; it has ${Object.keys(known).join(", ")}`);
-    else
-      warnOfUnknown(of, name);
-  }
-}
-function isHarmlessPlace(options, name) {
-  const isDescription = "width" in options && "slots" in options;
-  return PLACE_FIELDS.has(name) && (isDescription || Reflect.get(options, name) === undefined);
-}
-function mergedOptions(first, second) {
-  if (typeof second !== "object" || second === null)
-    return first;
-  return { ...first, ...Object.fromEntries(Object.entries(second).filter(([, value]) => value !== undefined)) };
-}
-function refuseVerify(options) {
-  if (options?.verify)
-    throw new InvalidArgumentError("only get, getMany, root and prove take the option verify");
-}
-function warnIfUndefined(condition) {
-  if (condition.ifVersion === undefined && "ifVersion" in condition) {
-    warnOnce("ifVersion", "EnvelopeDB writes without a condition when ifVersion is undefined; for a key that must be absent write `ifVersion: seen?.version ?? null`");
-  }
-  if (condition.ifValue === undefined && "ifValue" in condition) {
-    warnOnce("ifValue", "EnvelopeDB writes without a condition when ifValue is undefined; for a key that must be absent write `ifAbsent: true`");
-  }
-}
-function warnOfUnknown(of, name) {
-  const fixed = of === "buckets.alter" ? BUCKET_SETTINGS.find((row) => row.name === name) : undefined;
-  let hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS[of]).join(", ")}` : whyFixed(fixed);
-  if (of === "the target of a watch")
-    hint = "the options of a watch are its second argument";
-  if (of === "buckets.create" && PLACE_FIELDS.has(name))
-    hint = "the cluster chooses the place of a new bucket, and buckets.move changes it";
-  warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; ${hint}`);
-}
-function warnOnce(subject, text) {
-  if (warned.has(subject) || warned.size >= WARNINGS_MAX)
-    return;
-  warned.add(subject);
-  warn(text);
-}
-function warn(text) {
-  if (typeof globalThis.process?.emitWarning === "function")
-    globalThis.process.emitWarning(text);
-  else
-    console.warn(text);
-}
-var CALL, KEY, CONDITION, LIFETIME, EXPIRY, READ, PUT, RANGE, SCAN, COUNT, FIND_OPTIONS, namesOf = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [
-  [name, true],
-  [field, true]
-])), JOB, TLS, CONNECT, OPTIONS, WARNINGS_MAX = 100, warned, PLACE_FIELDS, STRICT;
-var init_known_options = __esm(() => {
-  init_bucket_settings();
-  init_errors2();
-  CALL = { timeoutMs: true, signal: true, traceparent: true };
-  KEY = { ...CALL, level: true };
-  CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
-  LIFETIME = { ttlMs: true, expiresAt: true };
-  EXPIRY = { ...LIFETIME, keepTtl: true };
-  READ = { ...KEY, read: true };
-  PUT = { ...KEY, ...CONDITION, ...EXPIRY };
-  RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
-  SCAN = { ...KEY, ...RANGE, versions: true, partition: true };
-  COUNT = { ...KEY, prefix: true, start: true, end: true };
-  FIND_OPTIONS = {
-    ...CALL,
-    where: true,
-    prefix: true,
-    index: true,
-    keysOnly: true,
-    orderBy: true,
-    reverse: true,
-    includeMissing: true,
-    limit: true,
-    offset: true,
-    after: true,
-    scan: true
-  };
-  JOB = { id: true, delayMs: true, at: true };
-  TLS = { ca: true, cert: true, key: true, serverName: true };
-  CONNECT = {
-    nodes: true,
-    user: true,
-    password: true,
-    token: true,
-    tls: true,
-    clientName: true,
-    timeoutMs: true,
-    connectTimeoutMs: true,
-    silenceMs: true,
-    connectionsPerNode: true,
-    compress: true,
-    read: true,
-    exactlyOnce: true,
-    sessionTtlMs: true,
-    pendingMax: true,
-    pendingBytesMax: true,
-    waitingMax: true,
-    trust: true,
-    heads: true
-  };
-  OPTIONS = {
-    call: CALL,
-    key: KEY,
-    read: READ,
-    get: { ...READ, verify: true },
-    prove: { ...CALL, verify: true },
-    ledger: { ...CALL, from: true, limit: true, follow: true },
-    put: PUT,
-    update: { ...KEY, ...EXPIRY },
-    increment: { ...KEY, ...LIFETIME },
-    "the time of expire": LIFETIME,
-    delete: { ...KEY, ...CONDITION },
-    scan: SCAN,
-    scanPage: { ...KEY, ...RANGE, partition: true, after: true },
-    count: COUNT,
-    clear: COUNT,
-    changes: {
-      ...CALL,
-      prefix: true,
-      start: true,
-      end: true,
-      reverse: true,
-      limit: true
-    },
-    versions: { ...CALL, limit: true, before: true },
-    scanSync: RANGE,
-    pop: { waitMs: true, signal: true },
-    watch: { ...CALL, since: true, previous: true },
-    "the target of a watch": { prefix: true },
-    publish: { ...CALL, bucket: true, codec: true },
-    subscribe: { ...CALL, bucket: true, codec: true, onMissed: true, onInvalid: true },
-    migrate: { ...CALL, where: true, prefix: true, after: true, onProgress: true },
-    "schemas.check": { ...CALL, version: true, schema: true },
-    "batch.put": { ...CONDITION, ...EXPIRY },
-    "batch.increment": LIFETIME,
-    "batch.delete": CONDITION,
-    "batch.check": CONDITION,
-    lock: { bucket: true, shared: true },
-    commit: { ...KEY, atomic: true },
-    bucket: { codec: true, schema: true, read: true, level: true, keys: true },
-    "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
-    "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
-    "buckets.drop": { ...CALL, force: true, confirmed: true },
-    grow: { ...CALL, forgetPast: true, onProgress: true },
-    "growth.plan": { ...CALL, forgetPast: true },
-    backup: {
-      buckets: true,
-      full: true,
-      signal: true,
-      onProgress: true,
-      s3Endpoint: true,
-      s3Region: true,
-      encryptionKey: true
-    },
-    queue: {
-      bucket: true,
-      codec: true,
-      schema: true,
-      attempts: true,
-      backoffMs: true,
-      leaseMs: true,
-      timeLimitMs: true
-    },
-    "queue.add": { ...CALL, ...JOB },
-    "queue.add in a transaction": JOB,
-    "queue.list": { ...CALL, limit: true },
-    "queue.work": { concurrency: true, onError: true },
-    "queue.schedule": { ...CALL, cron: true, timeZone: true, everyMs: true },
-    "a call on a queue": CALL,
-    "worker.close": { timeoutMs: true },
-    connect: CONNECT,
-    tls: TLS
-  };
-  warned = new Set;
-  PLACE_FIELDS = new Set(["shard", "width", "slots"]);
-  STRICT = new Set([
-    "count",
-    "clear",
-    "the time of expire",
-    "batch.increment",
-    "scanPage",
-    "publish",
-    "subscribe",
-    "migrate",
-    "grow",
-    "growth.plan",
-    "queue",
-    "queue.add",
-    "queue.add in a transaction",
-    "queue.list",
-    "queue.work",
-    "queue.schedule",
-    "a call on a queue"
-  ]);
-});
-
 // src/client/lost-values.ts
 function checkForJson(value) {
   const loss = findLoss(value, JSON_ENCODING);
   if (loss === null)
     return;
-  const isKept = findLoss(value, EXACT_STRUCTURED_ENCODING) === null;
+  const isKept = findLoss(value, STRUCTURED_ENCODING) === null;
   throw new InvalidArgumentError(`JSON would lose ${loss}${isKept ? "; the codec `structured` keeps more" : ""}`);
 }
 function checkForStructured(value) {
   const loss = findLoss(value, STRUCTURED_ENCODING);
   if (loss !== null)
     throw new InvalidArgumentError(`the codec structured cannot hold ${loss}`);
+}
+function refusePromises(given, output) {
+  const path = pathOfPromise(given, output, []);
+  if (path !== null)
+    throw new InvalidArgumentError(`the value has a Promise at $${path}; await it first`);
+}
+function pathOfPromise(given, output, outer) {
+  if (typeof given !== "object" || given === null || output === undefined || given === output)
+    return null;
+  if (isThenable(given))
+    return "";
+  if (typeof output !== "object" || output === null || ArrayBuffer.isView(given) || outer.includes(given))
+    return null;
+  outer.push(given);
+  const parts = given;
+  for (const name of Array.isArray(given) ? given.keys() : Object.keys(given)) {
+    const below = typeof parts[name] === "object" ? pathOfPromise(parts[name], Reflect.get(output, name), outer) : null;
+    if (below !== null)
+      return `.${name}${below}`;
+  }
+  outer.pop();
+  return null;
+}
+function refusalOfYear(date) {
+  const year = date.getUTCFullYear();
+  return year < 0 || year > 9999 ? "the order of a Date outside the years 0 to 9999" : null;
 }
 function findLoss(value, encoding) {
   above.length = 0;
@@ -1258,8 +521,9 @@ function searched(value, encoding) {
     return lost(encoding.refusal(value));
   let items = Array.isArray(value) ? value : null;
   if (Object.getPrototypeOf(value) !== (items === null ? Object.prototype : Array.prototype)) {
-    const parts = encoding.partsOf(value);
-    const what = encoding.refusal(value) ?? (parts === null ? refusalOfFields(value, encoding) : null);
+    const refusal = encoding.refusal(value);
+    const parts = refusal === null ? encoding.partsOf(value) : NO_PARTS;
+    const what = parts === null ? refusalOfFields(value) : refusal;
     if (what !== null)
       return lost(what);
     items = parts ?? items;
@@ -1288,21 +552,20 @@ function searchedFields(fields, encoding) {
   return null;
 }
 function refusalOfCode(value) {
+  if (isDate(value) && Number.isNaN(value.getTime()))
+    return "an invalid Date";
   return typeof value === "function" || typeof value === "symbol" ? `a ${typeof value}` : null;
 }
-function refusalOfFields(value, encoding) {
-  const isHidden = hasHiddenContent(value);
-  if (!isHidden && typeof value.toJSON !== "function")
-    return null;
-  const problem = `the ${isHidden ? "content" : "toJSON"} of ${classOf(value)}`;
-  return isHidden && above.length === 0 || encoding.isRefused(problem) ? problem : null;
+function refusalOfFields(value) {
+  return hasHiddenContent(value) || hasOnlyPrivateFields(value) ? `the content of ${classOf(value)}` : null;
 }
-function warningOf(codec) {
-  return (problem) => {
-    const text = `EnvelopeDB: the codec ${codec} ignores ${problem}, and stores only its enumerable fields; convert it to plain data first`;
-    warnOnce(text, text);
+function hasOnlyPrivateFields(value) {
+  if (Array.isArray(value) || Object.keys(value).length > 0)
     return false;
-  };
+  for (let base = Object.getPrototypeOf(value);base && Object.getPrototypeOf(base); base = Object.getPrototypeOf(base))
+    if (Reflect.ownKeys(base).some((name) => name !== "constructor" || /#[\w$]/.test(String(base[name]))))
+      return true;
+  return false;
 }
 function hasHiddenContent(value) {
   if (isThenable(value))
@@ -1318,6 +581,12 @@ function hasHiddenContent(value) {
   }
   return false;
 }
+function isDate(value) {
+  return typeof value === "object" && Object.prototype.toString.call(value) === "[object Date]";
+}
+function hasToJson(value) {
+  return typeof value === "object" && value !== null && "toJSON" in value && typeof value.toJSON === "function";
+}
 function isThenable(value) {
   return typeof value === "object" && value !== null && "then" in value && typeof value.then === "function";
 }
@@ -1331,27 +600,12 @@ function lost(what) {
 function stepOf(name) {
   return /^[^.[\]"]+$/.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
 }
-function strippedField(stored, output, met = new Set) {
-  const isArray = Array.isArray(stored);
-  const isAlike = isArray ? Array.isArray(output) && output.length === stored.length : [stored, output].every(isPlain);
-  if (!isAlike || met.has(stored))
-    return null;
-  met.add(stored);
-  const kept = output;
-  for (const [name, field] of Object.entries(stored)) {
-    const below = field === undefined || Object.hasOwn(kept, name) ? strippedField(field, kept[name], met) : "";
-    if (below !== null)
-      return (isArray ? `[${name}]` : stepOf(name)) + below;
-  }
-  return null;
-}
 function isPlain(value) {
   return Object.prototype.toString.call(value) === "[object Object]";
 }
-var NO_PARTS, WRAPPERS, TAGS_WITHOUT_HIDDEN_CONTENT, JSON_ENCODING, STRUCTURED_ENCODING, EXACT_STRUCTURED_ENCODING, above;
+var NO_PARTS, WRAPPERS, TAGS_WITHOUT_HIDDEN_CONTENT, JSON_ENCODING, STRUCTURED_ENCODING, above;
 var init_lost_values = __esm(() => {
   init_errors2();
-  init_known_options();
   NO_PARTS = [];
   WRAPPERS = [Number, String, Boolean];
   TAGS_WITHOUT_HIDDEN_CONTENT = ["EventTarget", "Dirent", "Stats", "BigIntStats", "StatFs", "BigIntStatFs"];
@@ -1359,26 +613,33 @@ var init_lost_values = __esm(() => {
     refusal: (value) => {
       if (typeof value === "number")
         return Number.isFinite(value) ? null : String(value);
+      if (isDate(value))
+        return refusalOfCode(value) ?? refusalOfYear(value);
       if (value instanceof Map || value instanceof Set)
         return classOf(value);
       return ArrayBuffer.isView(value) || value instanceof ArrayBuffer ? "bytes" : refusalOfCode(value);
     },
-    partsOf: (value) => ("toJSON" in value) || WRAPPERS.some((wrapper) => value instanceof wrapper) ? NO_PARTS : null,
-    isRefused: warningOf("json")
+    partsOf: (value) => {
+      if (isDate(value) || WRAPPERS.some((wrapper) => value instanceof wrapper))
+        return NO_PARTS;
+      if (!hasToJson(value))
+        return null;
+      const written = value.toJSON("");
+      return hasToJson(written) ? Object.values(written).filter((part) => typeof part !== "function") : [written];
+    }
   };
   STRUCTURED_ENCODING = {
-    refusal: refusalOfCode,
+    refusal: (value) => {
+      if (ArrayBuffer.isView(value))
+        return value instanceof Uint8Array ? null : classOf(value);
+      const isConverted = !(value instanceof Date || value instanceof Map || value instanceof Set) && hasToJson(value);
+      return isConverted ? refusalOfFields(value) ?? `the toJSON of ${classOf(value)}` : refusalOfCode(value);
+    },
     partsOf: (value) => {
       if (value instanceof Map || value instanceof Set)
         return [...value];
       return value instanceof Date || ArrayBuffer.isView(value) ? NO_PARTS : null;
-    },
-    isRefused: warningOf("structured")
-  };
-  EXACT_STRUCTURED_ENCODING = {
-    refusal: (value) => ArrayBuffer.isView(value) && !(value instanceof Uint8Array) ? "a view" : refusalOfCode(value),
-    partsOf: STRUCTURED_ENCODING.partsOf,
-    isRefused: () => true
+    }
   };
   above = [];
 });
@@ -1559,6 +820,42 @@ var init_captured = __esm(() => {
   ];
 });
 
+// src/core/text/units.ts
+function parseDuration(text) {
+  const match = /^(\d{1,15}(?:\.\d{1,6})?) ?(ms|s|m|h|d|w)?$/.exec(text.toLowerCase());
+  if (match === null)
+    return null;
+  const ms = Math.round(Number(match[1]) * UNIT_MS[match[2] ?? "ms"]);
+  return Number.isSafeInteger(ms) ? ms : null;
+}
+function parseByteSize(text) {
+  const match = /^(\d{1,16})\s*([a-z]*)$/i.exec(text);
+  const unit = BYTES_OF_SUFFIX[match?.[2]?.toLowerCase() ?? "none"];
+  if (match === null || unit === undefined)
+    return null;
+  const byteCount = Number(match[1]) * unit;
+  return Number.isSafeInteger(byteCount) ? byteCount : null;
+}
+var UNIT_MS, KIB = 1024, BYTES_OF_SUFFIX, TIMER_MS_MAX;
+var init_units = __esm(() => {
+  UNIT_MS = {
+    ms: 1,
+    s: 1000,
+    m: 60000,
+    h: 3600000,
+    d: 86400000,
+    w: 604800000
+  };
+  BYTES_OF_SUFFIX = {
+    "": 1,
+    kib: KIB,
+    mib: KIB * KIB,
+    gib: KIB * KIB * KIB,
+    tib: KIB * KIB * KIB * KIB
+  };
+  TIMER_MS_MAX = 2 ** 31 - 1;
+});
+
 // src/proofs/note-format.ts
 function check(holds, reason) {
   if (!holds)
@@ -1637,7 +934,7 @@ var init_note_format = __esm(() => {
 
 // src/proofs/trust-file.ts
 function readTrust(given) {
-  const text = given instanceof Uint8Array ? decoded(given) : given;
+  const text = given instanceof Uint8Array ? new TextDecoder().decode(given) : given;
   const trust = typeof text === "string" ? parsed(text) : text;
   check(trust?.version === 1, "it is no document of version 1");
   const { cluster, number, threshold, keys } = trust;
@@ -1649,16 +946,11 @@ function readTrust(given) {
     parseKey(key);
   return { version: 1, cluster, number, threshold, keys: [...keys] };
 }
-function decoded(bytes) {
-  if (bytes[0] !== 255 && bytes[0] !== 254)
-    return new TextDecoder().decode(bytes);
-  return new TextDecoder(bytes[0] === 255 ? "utf-16le" : "utf-16be").decode(bytes);
-}
 function parsed(text) {
   try {
     return JSON.parse(text.trim());
   } catch (cause) {
-    throw new ProofError("it is not JSON", { cause });
+    throw new ProofError("it is not JSON in UTF-8", { cause });
   }
 }
 var init_trust_file = __esm(() => {
@@ -1899,15 +1191,853 @@ function quotedKey(key) {
   const tuple = shownTuple(key);
   return tuple === null ? JSON.stringify(cut(LENIENT.decode(key))) : cut(tuple);
 }
-var SHOWN_BYTES_MAX, INDENTED_LENGTH_MAX, QUOTED_LENGTH_MAX = 100, STRICT2, LENIENT;
+var SHOWN_BYTES_MAX, INDENTED_LENGTH_MAX, QUOTED_LENGTH_MAX = 100, STRICT, LENIENT;
 var init_shown_bytes = __esm(() => {
   init_exact_json();
   init_tuple_format();
   init_visible_text();
   SHOWN_BYTES_MAX = 64 * 1024;
   INDENTED_LENGTH_MAX = 4 * SHOWN_BYTES_MAX;
-  STRICT2 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+  STRICT = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   LENIENT = new TextDecoder("utf-8", { ignoreBOM: true });
+});
+
+// src/core/bucket-kinds.ts
+var RAFT_BUCKET = "a bucket with the consistency raft", orRaft = (other) => `${other}, or ${RAFT_BUCKET}`, CAPABILITIES;
+var init_bucket_kinds = __esm(() => {
+  CAPABILITIES = {
+    computedWrites: {
+      refusedBy: ["quorum"],
+      what: "a write that depends on the old value",
+      instead: orRaft("GET, SET and DEL if a concurrent write may be lost")
+    },
+    transactions: { refusedBy: ["quorum"], what: "a transaction", instead: orRaft("single commands or a pipeline") },
+    scripts: { refusedBy: ["quorum"], what: "a script", instead: orRaft("single commands") },
+    past: { refusedBy: ["quorum"], what: "a snapshot or history", instead: orRaft("GET and scans of the present") },
+    watches: { refusedBy: ["quorum"], what: "a watch of changes", instead: orRaft("scans") },
+    notifications: { refusedBy: ["quorum"], what: "a keyspace notification", instead: orRaft("PUBLISH after each write") },
+    tracking: { refusedBy: ["quorum"], what: "CLIENT TRACKING", instead: orRaft("a connection without a cache") },
+    indexes: { refusedBy: ["quorum", "queues"], what: "an index, a query or a vector search" },
+    schemas: { refusedBy: ["quorum", "queues"], what: "a schema" },
+    orderedSettings: { refusedBy: ["quorum"], what: "the setting" },
+    syncReads: { refusedBy: ["quorum"], what: "getSync or scanSync", instead: "get and scan" },
+    collections: {
+      refusedBy: ["quorum", "ledger", "state"],
+      what: "a collection",
+      because: "holds only strings",
+      instead: orRaft("strings only")
+    },
+    caching: { refusedBy: ["quorum", "ledger", "queues"], what: "eviction or a default expiry", because: "keeps its records" },
+    spreading: { refusedBy: ["queues"], what: "spreading over shards" },
+    removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
+    proofs: {
+      refusedBy: ["plain", "single", "quorum", "queues"],
+      what: "a root, a proof or a ledger (ROOT, PROVE, LEDGER)",
+      because: "keeps no hashes for proofs: it was not created with INTEGRITY ledger or state",
+      instead: "a bucket with the setting integrity"
+    }
+  };
+});
+
+// src/core/durability.ts
+function durabilityLevel(durability) {
+  if (durability === SYNC)
+    return "sync";
+  return durability === OS_DECIDES ? "os" : "interval";
+}
+function durabilityText(durability) {
+  const level = durabilityLevel(durability);
+  return level === "interval" ? `interval:${durability}` : level;
+}
+function parseDurability(text) {
+  if (text === "sync")
+    return SYNC;
+  if (text === "os")
+    return OS_DECIDES;
+  const digits = /^interval:([1-9][0-9]{0,4})$/.exec(text)?.[1];
+  const ms = Number(digits ?? Number.NaN);
+  return ms <= INTERVAL_MS_MAX ? ms : null;
+}
+var SYNC = 0, OS_DECIDES = 65535, INTERVAL_MS_MAX = 60000;
+
+// src/core/levels.ts
+function parseLevel(text) {
+  const word = text.toLowerCase().replace("-", "_");
+  return LEVELS.find((level) => level === word) ?? null;
+}
+function unknownLevel(text) {
+  return `unknown level ${JSON.stringify(text.slice(0, 32))}; a level is one, quorum, local_quorum or all`;
+}
+function levelProblem({
+  level,
+  partition
+}) {
+  if (level !== undefined && (typeof level !== "string" || parseLevel(level) === null))
+    return unknownLevel(String(level));
+  const isPartition = Number.isInteger(partition) && Number(partition) >= 0 && Number(partition) < PARTITION_COUNT;
+  return partition === undefined || isPartition ? null : `a partition is a whole number from 0 to ${PARTITION_COUNT - 1}`;
+}
+var LEVELS, DEFAULT_REPLICAS = 3, REPLICAS_MAX = 9, PARTITION_COUNT = 64, QUORUM_LIMITS, NO_PARTITIONS = "only a quorum bucket has partitions; divide the scan by ranges of keys";
+var init_levels = __esm(() => {
+  LEVELS = ["quorum", "one", "local_quorum", "all"];
+  QUORUM_LIMITS = {
+    sweepBytesPerSecond: 16 * 1024 * 1024,
+    sweepIntervalMs: 3600000,
+    moveBytesPerSecond: 64 * 1024 * 1024,
+    hintBytes: 256 * 1024 * 1024
+  };
+});
+
+// src/core/text/quantities.ts
+function scaled(value, scale) {
+  if (value === null || !Number.isFinite(value))
+    return UNKNOWN;
+  const [size, unit] = scale.findLast(([least]) => Math.abs(value) >= least * 0.9995) ?? scale[0];
+  const shown = value / size;
+  return `${Number(shown.toFixed(Math.abs(shown) >= 100 ? 0 : Math.abs(shown) >= 10 ? 1 : 2))}${unit}`;
+}
+function showBytes(byteCount) {
+  return scaled(byteCount, BYTES);
+}
+function showMs(ms) {
+  return ms === 0 ? "0 ms" : scaled(ms, TIMES);
+}
+function showRate(perSecond, unit = "ops") {
+  return perSecond === null ? UNKNOWN : `${scaled(perSecond, COUNTS)} ${unit}/s`;
+}
+function showCount(count, one, many = `${one}s`) {
+  return count === null ? UNKNOWN : `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
+}
+var UNKNOWN = "–", BYTES, COUNTS, TIMES;
+var init_quantities = __esm(() => {
+  BYTES = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"].map((unit, power) => [1024 ** power, ` ${unit}`]);
+  COUNTS = ["", "k", "M", "G"].map((unit, power) => [1000 ** power, unit]);
+  TIMES = [
+    [0.001, " µs"],
+    [1, " ms"],
+    [1000, " s"],
+    [60000, " min"],
+    [3600000, " h"],
+    [86400000, " d"]
+  ];
+});
+
+// src/core/bucket-settings.ts
+function limit(max, display) {
+  const parse = (text) => /^\d{1,15}$/.test(text) && Number(text) <= max ? Number(text) : null;
+  const syntax = `a whole number${max < COUNT_MAX ? ` up to ${max}` : ""}; 0 is no limit`;
+  return { form: "count", max, unset: 0, unsetText: "none", syntax, parse, show: Number, display };
+}
+function choice(words) {
+  return {
+    form: "text",
+    unset: words[0],
+    unsetText: words[0],
+    syntax: `${words.slice(0, -1).join(", ")} or ${words.at(-1)}`,
+    parse: (text) => words.find((word) => word === text.toLowerCase()) ?? null,
+    show: (value) => value,
+    display: String
+  };
+}
+function isLimit({ right }) {
+  return right === "cluster";
+}
+function whyFixed({ name }) {
+  const remedy = name === "placement" ? ", except by a move (BUCKET MOVE, buckets.move)" : "";
+  return `${name} cannot be changed after the bucket is created${remedy}`;
+}
+function parseSettings(given) {
+  const settings = {};
+  for (const [name, text] of Object.entries(given)) {
+    if (text === undefined)
+      continue;
+    const row = BUCKET_SETTINGS.find((known) => known.name === name);
+    if (row === undefined)
+      return `this build has no bucket setting ${JSON.stringify(name)}`;
+    const isText = typeof text !== "object" && (typeof text !== "boolean" || row.type !== GROUP);
+    const value = isText ? row.type.parse(String(text)) : null;
+    if (value === null)
+      return `${name} is ${row.type.syntax}`;
+    settings[row.field] = value;
+  }
+  return settings;
+}
+function settingsWhere(settings, test) {
+  const kept = BUCKET_SETTINGS.filter((row) => settings[row.field] !== undefined && test(row, settings[row.field]));
+  return Object.fromEntries(kept.map(({ field }) => [field, settings[field]]));
+}
+function isSet({ type }, value) {
+  return value !== type.unset;
+}
+function showSettings(settings, key) {
+  const present = BUCKET_SETTINGS.filter(({ field }) => settings[field] !== undefined);
+  return Object.fromEntries(present.map((row) => [row[key], row.type.show(settings[row.field])]));
+}
+function settingTexts(settings) {
+  return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
+}
+var DEFAULT_BATCH = 1000, DAY_MS = 86400000, RETENTION_MS_MAX, COUNT_MAX, BYTE_LIMIT, RETENTION, DURABILITY, BATCH, REPLICAS, LEVEL, MAXMEMORY_POLICY, SWITCH, GROUP, TABLE, BUCKET_SETTINGS, CHANGEABLE_SETTINGS, UNSET, CACHE_FIELDS, ORDERED_FIELDS;
+var init_bucket_settings = __esm(() => {
+  init_bucket_kinds();
+  init_levels();
+  init_units();
+  init_quantities();
+  RETENTION_MS_MAX = 36500 * DAY_MS;
+  COUNT_MAX = 10 ** 15 - 1;
+  BYTE_LIMIT = {
+    ...limit(COUNT_MAX, showBytes),
+    form: "size",
+    syntax: "a size like 4096 or 100MiB; 0 is no limit",
+    parse: parseByteSize
+  };
+  RETENTION = {
+    form: "duration",
+    unset: 0,
+    unsetText: "off",
+    syntax: "a duration such as 90s, 15m, 12h or 7d, at most 36500d; 0 turns it off",
+    parse(text) {
+      if (/^(on|true|yes)$/i.test(text))
+        return DAY_MS;
+      const ms = /^(off|false|no)$/i.test(text) ? 0 : parseDuration(text);
+      return ms === null || ms > RETENTION_MS_MAX ? null : ms;
+    },
+    show: Number,
+    display: showMs
+  };
+  DURABILITY = {
+    form: "text",
+    unset: -1,
+    unsetText: "as the node has it",
+    syntax: "sync, os or interval:<milliseconds up to 60000>",
+    parse: (text) => parseDurability(text.toLowerCase()),
+    show: durabilityText,
+    display: String
+  };
+  BATCH = {
+    ...limit(1e6, (count) => showCount(count, "record")),
+    syntax: `a whole number up to 1000000; 0 is the default, ${DEFAULT_BATCH}`
+  };
+  REPLICAS = {
+    ...limit(REPLICAS_MAX, String),
+    unsetText: String(DEFAULT_REPLICAS),
+    syntax: `a whole number up to ${REPLICAS_MAX}; 0 is the default, ${DEFAULT_REPLICAS}`
+  };
+  LEVEL = { ...choice(LEVELS), parse: parseLevel };
+  MAXMEMORY_POLICY = choice([
+    "noeviction",
+    "allkeys-lru",
+    "allkeys-lfu",
+    "allkeys-random",
+    "volatile-lru",
+    "volatile-lfu",
+    "volatile-random",
+    "volatile-ttl"
+  ]);
+  SWITCH = {
+    ...choice(["off", "on"]),
+    parse: (text) => /^(on|true|yes)$/i.test(text) ? "on" : /^(off|false|no)$/i.test(text) ? "off" : null
+  };
+  GROUP = {
+    form: "text",
+    unset: "",
+    unsetText: "none",
+    syntax: "a name of up to 64 ASCII letters, digits, hyphens and underscores",
+    parse: (text) => /^[\w-]{0,64}$/.test(text) ? text : null,
+    show: String,
+    display: String
+  };
+  TABLE = [
+    {
+      field: "durability",
+      name: "durability",
+      word: "durability",
+      label: "Durability",
+      description: "When a write is acknowledged.",
+      type: DURABILITY,
+      right: "admin",
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "quotaBytes",
+      name: "quotaBytes",
+      word: "quota",
+      label: "Size limit",
+      description: "The bytes of all keys and values.",
+      type: BYTE_LIMIT,
+      right: "cluster",
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "quotaKeys",
+      name: "quotaKeys",
+      word: "keys",
+      label: "Key limit",
+      description: "The number of keys.",
+      type: limit(COUNT_MAX, (count) => showCount(count, "key")),
+      right: "cluster",
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "rate",
+      name: "rate",
+      word: "rate",
+      label: "Rate limit",
+      description: "Requests a second of clients without a login. Without a limit the node's setting applies.",
+      type: limit(1e7, showRate),
+      right: "cluster",
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "historyMs",
+      name: "history",
+      word: "history",
+      label: "History",
+      description: "How long replaced and deleted values stay readable.",
+      type: RETENTION,
+      right: "admin",
+      isChangeable: true,
+      isCopiedToShards: true
+    },
+    {
+      field: "changesMs",
+      name: "changes",
+      word: "changes",
+      label: "Changes",
+      description: "How long changes are kept for watches.",
+      type: RETENTION,
+      right: "admin",
+      isChangeable: true,
+      isCopiedToShards: true
+    },
+    {
+      field: "placement",
+      name: "placement",
+      word: "placement",
+      label: "Placement",
+      description: "Whether the keys are spread over all shards, or lie in a single one.",
+      type: choice(["spread", "single"]),
+      right: "admin",
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "integrity",
+      name: "integrity",
+      word: "integrity",
+      label: "Integrity",
+      description: "A ledger only takes new keys and chains their hashes. A state keeps a Merkle root of its keys.",
+      type: choice(["none", "ledger", "state"]),
+      right: "admin",
+      isChangeable: false,
+      isCopiedToShards: true
+    },
+    {
+      field: "batch",
+      name: "batch",
+      word: "batch",
+      label: "Batch",
+      description: "The number of records in each block of a ledger.",
+      type: BATCH,
+      right: "admin",
+      isChangeable: false,
+      isCopiedToShards: true
+    },
+    {
+      field: "consistency",
+      name: "consistency",
+      word: "consistency",
+      label: "Consistency",
+      description: "Raft gives all writes one order. A quorum bucket takes writes on any node, also without a majority.",
+      type: choice(["raft", "quorum"]),
+      right: "admin",
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "replicas",
+      name: "replicas",
+      word: "replicas",
+      label: "Replicas",
+      description: "The number of nodes that store each key of a quorum bucket.",
+      type: REPLICAS,
+      right: "admin",
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "readLevel",
+      name: "readLevel",
+      word: "read",
+      label: "Read level",
+      description: "How many replicas of a quorum bucket answer a read that names no level.",
+      type: LEVEL,
+      right: "admin",
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "writeLevel",
+      name: "writeLevel",
+      word: "write",
+      label: "Write level",
+      description: "How many replicas of a quorum bucket confirm a write that names no level.",
+      type: LEVEL,
+      right: "admin",
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "evict",
+      name: "evict",
+      word: "evict",
+      label: "Eviction",
+      description: "Which keys make room when the quota is reached: none, any (lru), or those with an expiry.",
+      type: choice(["none", "lru", "expiring"]),
+      right: "admin",
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "defaultTtlMs",
+      name: "defaultTtl",
+      word: "ttl",
+      label: "Default expiry",
+      description: "The time to live of each put and each new key that names no expiry.",
+      type: RETENTION,
+      right: "admin",
+      isChangeable: true,
+      isCopiedToShards: true
+    },
+    {
+      field: "maxmemory",
+      name: "maxmemory",
+      word: "maxmemory",
+      label: "Redis's maxmemory",
+      description: "The size limit that CONFIG SET has set. It holds in addition to the quota.",
+      type: BYTE_LIMIT,
+      right: "admin",
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "maxmemoryPolicy",
+      name: "maxmemoryPolicy",
+      word: "maxmemory-policy",
+      label: "Redis's maxmemory-policy",
+      description: "The policy that CONFIG SET has set. It evicts keys only under maxmemory.",
+      type: MAXMEMORY_POLICY,
+      right: "admin",
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "queues",
+      name: "queues",
+      word: "queues",
+      label: "Queues",
+      description: "Whether the bucket holds the job queues of the typed client. It then lies in a single shard.",
+      type: SWITCH,
+      right: "admin",
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "group",
+      name: "group",
+      word: "group",
+      label: "Group",
+      description: "A new bucket with a group lies in a single shard: that of the group's oldest bucket.",
+      type: GROUP,
+      right: "admin",
+      isChangeable: false,
+      isCopiedToShards: false
+    }
+  ];
+  BUCKET_SETTINGS = TABLE;
+  CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => isChangeable);
+  UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset]));
+  CACHE_FIELDS = ["evict", "defaultTtlMs", "maxmemory", "maxmemoryPolicy"];
+  ORDERED_FIELDS = [
+    "quotaBytes",
+    "quotaKeys",
+    "historyMs",
+    "changesMs",
+    "placement",
+    "integrity",
+    "queues",
+    "group",
+    ...CACHE_FIELDS
+  ];
+});
+
+// src/client/narrowing.ts
+function isReadable(options) {
+  return Object.prototype.toString.call(options) === "[object Object]" && !hasOption(options, "then");
+}
+function refuseUnreadable(call, options) {
+  if (!isReadable(options) || seemsEmpty(options) && !NARROWING_OPTIONS.some((name) => hasOption(options, name)))
+    throw new InvalidArgumentError(`${call} takes options such as { prefix } in a plain object; if they are a promise, await it; nothing was changed`);
+  if (hasOption(options, "where") && hasUnreadableFilter(Reflect.get(options, "where"), 0))
+    throw new InvalidArgumentError(`${call} cannot read where; write its conditions as the fields of a plain object, and none as undefined; nothing was changed`);
+}
+function hasUnreadableFilter(where, depth) {
+  if (typeof where !== "object" || where === null || depth > DEPTH_MAX)
+    return false;
+  if (seemsEmpty(where))
+    return true;
+  if (Object.values(where).some((one) => isReadable(one) && Object.values(one).includes(undefined)))
+    return true;
+  const inner = Object.entries(where).flatMap(([name, part]) => LOGICAL_OPERATORS.includes(name) ? part : []);
+  return inner.some((part) => hasUnreadableFilter(part, depth + 1));
+}
+function seemsEmpty(value) {
+  if (Object.keys(value).length > 0)
+    return false;
+  const prototype = Object.getPrototypeOf(value);
+  return Reflect.ownKeys(value).length > 0 || prototype !== null && Object.getPrototypeOf(prototype) !== null;
+}
+var DEPTH_MAX = 100, LOGICAL_OPERATORS;
+var init_narrowing = __esm(() => {
+  init_captured();
+  init_errors2();
+  LOGICAL_OPERATORS = ["$and", "$or", "$not"];
+});
+
+// src/client/known-options.ts
+function either(...types) {
+  const fits = (value) => {
+    for (let i = 0;i < types.length; i++)
+      if (types[i].fits(value))
+        return true;
+    return false;
+  };
+  return { text: types.map(({ text }) => text).join(" or "), fits };
+}
+function having(method, text) {
+  return { text, fits: (value) => typeof value?.[method] === "function" };
+}
+function hasOnly(value, field) {
+  if (typeof value !== "object" || value === null || !(field in value))
+    return false;
+  for (const name in value)
+    if (name !== field)
+      return false;
+  return true;
+}
+function checkOptions(of, given) {
+  const known = OPTIONS[of];
+  const options = plainOptions(given, known);
+  for (const name in options) {
+    const value = options[name];
+    const type = Object.hasOwn(known, name) ? known[name] : undefined;
+    if (value === undefined) {
+      if (NEVER_UNDEFINED.has(name) || SWEEPING.has(of) && (type === undefined || FILTERS.has(name)))
+        throw type === undefined ? unknownOption(of, name) : undefinedOption(name);
+    } else if (type === undefined)
+      throw unknownOption(of, name);
+    else if (!type.fits(value))
+      throw refusal(`${name} is ${type.text}, not ${kindOf(value, type)}`);
+  }
+  return options;
+}
+function plainOptions(given, known = {}) {
+  const prototype = typeof given === "object" && given !== null ? Object.getPrototypeOf(given) : undefined;
+  if ((prototype === Object.prototype || prototype === null) && !("then" in given))
+    return given;
+  if (!isReadable(given))
+    throw refusal(`options are an object, not ${kindOf(given)}`);
+  const options = {};
+  for (const name in given)
+    options[name] = given[name];
+  for (let owner = given;owner !== null; owner = Object.getPrototypeOf(owner)) {
+    for (const name of Object.getOwnPropertyNames(owner)) {
+      if (name in options)
+        continue;
+      const value = Reflect.get(given, name);
+      if (typeof value !== "function")
+        options[name] = value;
+      else if (Object.hasOwn(known, name))
+        options[name] = value.bind(given);
+    }
+  }
+  return options;
+}
+function mergedOptions(first, second) {
+  const parts = second === undefined || typeof second === "number" ? [first] : [first, second];
+  const entries = parts.flatMap((part) => Object.entries(plainOptions(part, OPTIONS.connect)));
+  const missing = entries.find(([name, value]) => value === undefined && NEVER_UNDEFINED.has(name));
+  if (missing !== undefined)
+    throw undefinedOption(missing[0]);
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+}
+function optionsOfCallback(argument) {
+  return mayBeOptions(argument) ? argument : {};
+}
+function mayBeOptions(argument) {
+  if (typeof argument !== "object" || argument === null)
+    return false;
+  return /^\[object (Object|Promise)\]$/.test(Object.prototype.toString.call(argument));
+}
+function refuseOptions(call, argument, advice = "leave them out") {
+  if (mayBeOptions(argument) && Object.values(plainOptions(argument)).some((value) => value !== undefined))
+    throw refusal(`${call} takes no options; ${advice}`);
+}
+function unknownOption(of, name) {
+  const call = of === "call" || of === "key" || of === "read" ? "this call" : of;
+  return refusal(`${call} has no option '${name}'; ${adviceFor(of, name)}`);
+}
+function adviceFor(of, name) {
+  if (name === "verify")
+    return "only get, getMany, root and prove take it";
+  if (of === "the target of a watch")
+    return "the options of a watch are its second argument";
+  if (of === "a handle in a transaction")
+    return "set it where db.bucket or db.queue makes the handle";
+  if (of === "buckets.empty")
+    return "it deletes all keys, and bucket.clear({ prefix }) deletes some";
+  if (of === "buckets.create" && name === "shard")
+    return "the cluster chooses it, and buckets.move changes it";
+  const fixed = of === "buckets.alter" ? BUCKET_SETTINGS.find((row) => row.name === name) : undefined;
+  if (fixed !== undefined)
+    return whyFixed(fixed);
+  const names = Object.keys(OPTIONS[of]);
+  const spellings = [name, `${name}Ms`, `default${name}`].map((one) => one.replaceAll("_", "").toLowerCase());
+  const meant = names.find((one) => one === SYNONYMS[name] || spellings.includes(one.toLowerCase()));
+  return meant === undefined ? `it has ${names.join(", ")}` : `write ${meant}`;
+}
+function undefinedOption(name) {
+  const advice = name === "ifVersion" ? "for a key that may be absent, write `seen?.version ?? null`" : "give it a value, or leave it out";
+  return refusal(`${name} is undefined; ${advice}`);
+}
+function refusal(problem) {
+  return new InvalidArgumentError(`${problem}; nothing was changed`);
+}
+function kindOf(value, type) {
+  if (typeof value === "string" && (type === NUMBER || type === FLAG))
+    return `the string ${JSON.stringify(value.slice(0, 32))}`;
+  if (value === null || value === undefined)
+    return String(value);
+  if (typeof value.then === "function")
+    return "a promise; await it first";
+  return `this ${Object.prototype.toString.call(value).slice(8, -1).toLowerCase()}`;
+}
+function warnOnce(subject, text) {
+  if (warned.has(subject) || warned.size >= WARNINGS_MAX)
+    return;
+  warned.add(subject);
+  warn(text);
+}
+function warn(text) {
+  if (typeof globalThis.process?.emitWarning === "function")
+    globalThis.process.emitWarning(text);
+  else
+    console.warn(text);
+}
+var FLAG, NUMBER, TEXT, NULL, BIGINT, FUNCTION, BYTES2, ARRAY, OBJECT, ANY, DATE, SIGNAL, CODEC, KEY, CURSOR, BUCKET, PEM, LEVEL2, READ_MODE, CALL, ON_KEY, CONDITION, LIFETIME, EXPIRY, READ, BOUNDS, RANGE, SCAN, COUNT, FILTER, FIND, VALUES, PUBLISH, SECRET, SCORE, settingsOf2 = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [name, field]).map((name) => [name, ANY])), OPTIONS, NEVER_UNDEFINED, SWEEPING, FILTERS, SYNONYMS, WARNINGS_MAX = 100, warned;
+var init_known_options = __esm(() => {
+  init_bucket_settings();
+  init_levels();
+  init_errors2();
+  init_narrowing();
+  FLAG = { text: "true or false", fits: (value) => typeof value === "boolean" };
+  NUMBER = { text: "a number", fits: (value) => typeof value === "number" };
+  TEXT = { text: "a string", fits: (value) => typeof value === "string" };
+  NULL = { text: "null", fits: (value) => value === null };
+  BIGINT = { text: "a bigint", fits: (value) => typeof value === "bigint" };
+  FUNCTION = { text: "a function", fits: (value) => typeof value === "function" };
+  BYTES2 = { text: "bytes", fits: ArrayBuffer.isView };
+  ARRAY = { text: "an array", fits: Array.isArray };
+  OBJECT = { text: "an object", fits: isReadable };
+  ANY = { text: "a value", fits: () => true };
+  DATE = having("getTime", "a Date");
+  SIGNAL = having("addEventListener", "an AbortSignal");
+  CODEC = having("encode", "a codec with the functions encode and decode");
+  KEY = either(TEXT, BYTES2, ARRAY);
+  CURSOR = either(TEXT, NULL);
+  BUCKET = either(TEXT, OBJECT);
+  PEM = either(TEXT, BYTES2, ARRAY);
+  LEVEL2 = { text: "one, quorum or all", fits: (level) => levelProblem({ level }) === null };
+  READ_MODE = {
+    text: "linearizable, lease, follower or { stale: ms }",
+    fits: (mode) => mode === "linearizable" || mode === "lease" || mode === "follower" || hasOnly(mode, "stale")
+  };
+  CALL = { timeoutMs: NUMBER, signal: either(SIGNAL, NULL), traceparent: either(TEXT, NULL) };
+  ON_KEY = { ...CALL, level: LEVEL2 };
+  CONDITION = {
+    ifAbsent: FLAG,
+    ifPresent: FLAG,
+    ifVersion: either(BIGINT, TEXT, NULL),
+    ifValue: ANY
+  };
+  LIFETIME = { ttlMs: NUMBER, expiresAt: DATE };
+  EXPIRY = { ...LIFETIME, keepTtl: FLAG };
+  READ = { ...ON_KEY, read: READ_MODE };
+  BOUNDS = { prefix: KEY, start: KEY, end: KEY };
+  RANGE = { ...BOUNDS, reverse: FLAG, limit: NUMBER };
+  SCAN = { ...ON_KEY, ...RANGE, keysOnly: FLAG, partition: NUMBER };
+  COUNT = { ...ON_KEY, ...BOUNDS };
+  FILTER = { ...CALL, where: OBJECT, prefix: KEY, index: TEXT, keysOnly: FLAG };
+  FIND = {
+    ...FILTER,
+    orderBy: TEXT,
+    reverse: FLAG,
+    includeMissing: FLAG,
+    limit: NUMBER,
+    offset: either(NUMBER, NULL),
+    after: CURSOR,
+    scan: FLAG
+  };
+  VALUES = { codec: CODEC, schema: ANY, keys: TEXT };
+  PUBLISH = { ...CALL, bucket: BUCKET, codec: CODEC };
+  SECRET = either(TEXT, BYTES2);
+  SCORE = either(NUMBER, TEXT);
+  OPTIONS = {
+    call: CALL,
+    key: ON_KEY,
+    read: READ,
+    get: { ...READ, verify: FLAG },
+    prove: { ...CALL, verify: FLAG },
+    ledger: { ...CALL, from: NUMBER, limit: NUMBER, follow: FLAG },
+    put: { ...ON_KEY, ...CONDITION, ...EXPIRY },
+    update: { ...ON_KEY, ...EXPIRY },
+    increment: { ...ON_KEY, ...LIFETIME },
+    "the time of expire": LIFETIME,
+    delete: { ...ON_KEY, ...CONDITION },
+    scan: { ...SCAN, versions: FLAG },
+    scanPage: { ...SCAN, after: CURSOR },
+    scanSync: { ...RANGE, keysOnly: FLAG, traceparent: CALL.traceparent },
+    count: COUNT,
+    clear: COUNT,
+    changes: { ...CALL, ...RANGE },
+    versions: { ...CALL, limit: NUMBER, before: either(BIGINT, TEXT) },
+    find: FIND,
+    "find(…).delete": { ...FIND, offset: NUMBER },
+    nearest: { ...FILTER, k: NUMBER, efSearch: NUMBER },
+    "indexes.create": {
+      ...CALL,
+      fields: either(OBJECT, ARRAY),
+      unique: FLAG,
+      prefix: KEY,
+      wait: FLAG,
+      onProgress: FUNCTION,
+      separate: FLAG,
+      on: TEXT
+    },
+    rank: { reverse: FLAG },
+    "a range of scores": {
+      min: SCORE,
+      max: SCORE,
+      reverse: FLAG,
+      offset: NUMBER,
+      limit: NUMBER
+    },
+    "a range of a stream": { after: TEXT, limit: NUMBER, reverse: FLAG },
+    "stream.add": { maxLength: NUMBER },
+    pop: { waitMs: NUMBER, signal: CALL.signal },
+    watch: { ...CALL, since: CURSOR, previous: FLAG },
+    "the target of a watch": { prefix: KEY },
+    "the target of a move": { shard: NUMBER },
+    publish: PUBLISH,
+    subscribe: { ...PUBLISH, onMissed: FUNCTION, onInvalid: FUNCTION },
+    migrate: { ...CALL, where: OBJECT, prefix: KEY, after: CURSOR, onProgress: FUNCTION },
+    "schemas.check": { ...CALL, version: NUMBER, schema: either(OBJECT, FLAG) },
+    "batch.put": { ...CONDITION, ...EXPIRY },
+    "batch.increment": LIFETIME,
+    "batch.delete": CONDITION,
+    "batch.check": CONDITION,
+    commit: { ...ON_KEY, atomic: FLAG },
+    lock: { ...CALL, bucket: BUCKET, shared: FLAG },
+    bucket: { ...VALUES, read: READ_MODE, level: LEVEL2 },
+    "tx.bucket": VALUES,
+    "a handle in a transaction": {},
+    "buckets.alter": { ...CALL, ...settingsOf2(CHANGEABLE_SETTINGS) },
+    "buckets.create": { ...CALL, ...settingsOf2(BUCKET_SETTINGS), ifAbsent: FLAG },
+    "buckets.drop": { ...CALL, force: FLAG, confirmed: FLAG },
+    "buckets.empty": CALL,
+    grow: { ...CALL, forgetPast: FLAG, onProgress: FUNCTION },
+    "growth.plan": { ...CALL, forgetPast: FLAG },
+    queue: {
+      bucket: TEXT,
+      codec: CODEC,
+      schema: ANY,
+      attempts: NUMBER,
+      backoffMs: NUMBER,
+      leaseMs: NUMBER,
+      timeLimitMs: NUMBER
+    },
+    "queue.add": {
+      ...CALL,
+      id: TEXT,
+      delayMs: NUMBER,
+      at: either(DATE, NUMBER)
+    },
+    "queue.list": { ...CALL, limit: NUMBER },
+    "queue.work": { concurrency: NUMBER, onError: FUNCTION },
+    "queue.schedule": { ...CALL, cron: TEXT, timeZone: TEXT, everyMs: NUMBER },
+    "queue.clear": CALL,
+    "worker.close": { timeoutMs: NUMBER },
+    connect: {
+      nodes: ARRAY,
+      user: TEXT,
+      password: TEXT,
+      token: either(TEXT, FUNCTION),
+      tls: OBJECT,
+      clientName: TEXT,
+      timeoutMs: NUMBER,
+      connectTimeoutMs: NUMBER,
+      silenceMs: NUMBER,
+      connectionsPerNode: NUMBER,
+      compress: FLAG,
+      read: READ_MODE,
+      exactlyOnce: FLAG,
+      sessionTtlMs: NUMBER,
+      pendingMax: NUMBER,
+      pendingBytesMax: NUMBER,
+      waitingMax: NUMBER,
+      trust: ANY,
+      heads: ANY
+    },
+    tls: { ca: PEM, cert: PEM, key: PEM, serverName: TEXT },
+    open: { replace: FLAG, log: having("warn", "a logger with the functions debug, info, warn and error") },
+    backup: {
+      buckets: ARRAY,
+      full: FLAG,
+      signal: SIGNAL,
+      onProgress: FUNCTION,
+      s3Endpoint: TEXT,
+      s3Region: TEXT,
+      encryptionKey: SECRET
+    },
+    salvage: { encryptionKey: SECRET, keepDoubtful: FLAG, report: TEXT, onProgress: FUNCTION }
+  };
+  NEVER_UNDEFINED = new Set(["prefix", "ifVersion", "ifValue", "encryptionKey"]);
+  SWEEPING = new Set([
+    "clear",
+    "find(…).delete",
+    "migrate",
+    "buckets.empty",
+    "queue.clear"
+  ]);
+  FILTERS = new Set(["where", "start", "end", "offset"]);
+  SYNONYMS = {
+    ifNotExists: "ifAbsent",
+    nx: "ifAbsent",
+    ifExists: "ifPresent",
+    xx: "ifPresent",
+    ex: "ttlMs",
+    px: "ttlMs",
+    expireIn: "ttlMs",
+    expiresIn: "ttlMs",
+    cursor: "after",
+    filter: "where",
+    skip: "offset",
+    jobId: "id"
+  };
+  warned = new Set;
 });
 
 // src/client/keys.ts
@@ -1941,33 +2071,27 @@ function pieceBytes(piece) {
   return typeof piece === "string" ? encodeText(piece) : new Uint8Array(checkedBytes(piece));
 }
 function keyText(key) {
-  return text(key);
+  return KEY_DECODER.decode(key);
 }
 function wireMode(mode) {
-  if (typeof mode !== "object" || mode === null) {
-    if (MODES.has(mode))
-      return { mode, staleMs: 0 };
-    throw new InvalidArgumentError(`read is linearizable, lease, follower or { stale: ms }, not ${String(mode)}`);
-  }
-  return { mode: "stale", staleMs: milliseconds(mode.stale, "stale") };
+  return typeof mode === "string" ? { mode, staleMs: 0 } : { mode: "stale", staleMs: milliseconds(mode.stale, "stale") };
 }
 function wireExpiry({ ttlMs, expiresAt, keepTtl }) {
-  const count = Number(ttlMs !== undefined) + Number(expiresAt !== undefined) + Number(keepTtl !== undefined);
+  const count = Number(ttlMs !== undefined) + Number(expiresAt !== undefined) + Number(keepTtl === true);
   if (count > 1)
     throw new InvalidArgumentError("one of ttlMs, expiresAt and keepTtl, not several");
   if (ttlMs !== undefined)
     return { kind: "ttl", ms: milliseconds(ttlMs, "ttlMs") };
   if (expiresAt !== undefined)
     return { kind: "at", ms: instant(expiresAt) };
-  return keepTtl === undefined ? NO_EXPIRY : { kind: "keep" };
+  return keepTtl === true ? { kind: "keep" } : NO_EXPIRY;
 }
 function wireEnd(when) {
   if (typeof when !== "object")
     return { kind: "ttl", ms: milliseconds(when, "ttlMs") };
   if (when === null || "getTime" in when)
     return { kind: "at", ms: instant(when) };
-  checkOptions("the time of expire", when);
-  const expiry = wireExpiry(when);
+  const expiry = wireExpiry(checkOptions("the time of expire", when));
   if (expiry.kind === "none")
     throw new InvalidArgumentError("expire needs ttlMs or expiresAt");
   return expiry;
@@ -1983,8 +2107,6 @@ function wireCondition(condition, values) {
   const count = Number(ifAbsent === true) + Number(ifPresent === true) + Number(ifVersion !== undefined) + Number(isValue);
   if (count > 1)
     throw new InvalidArgumentError("one of ifAbsent, ifPresent, ifVersion and ifValue, not several");
-  if (count === 0)
-    warnIfUndefined(condition);
   if (ifAbsent === true || ifVersion === null)
     return { kind: "absent" };
   if (ifPresent === true)
@@ -2034,23 +2156,33 @@ function dateOf(expiryMs) {
 function milliseconds(value, name) {
   if (!Number.isSafeInteger(value) || value < 1)
     throw new InvalidArgumentError(`${name} is a whole number from 1`);
-  return value;
+  return checkedDuration(value, name);
+}
+function checkedDuration(ms, name) {
+  if (!(ms > 1600000000000 && ms < 2500000000000))
+    return ms;
+  const advice = "leave out Date.now(), or pass a Date where the call takes one";
+  throw new InvalidArgumentError(`${name} is a duration, but ${ms} looks like a time; ${advice}`);
+}
+function checkedInstant(ms) {
+  if (!(ms > 1e9 && ms < 10000000000))
+    return ms;
+  throw new InvalidArgumentError(`the time ${ms} looks like seconds, but times are milliseconds; multiply it by 1000`);
 }
 function instant(date) {
   const ms = typeof date?.getTime === "function" ? date.getTime() : Number.NaN;
   if (!Number.isSafeInteger(ms) || ms < 1)
     throw new InvalidArgumentError("a Date after 1970 is needed");
-  return ms;
+  return checkedInstant(ms);
 }
-var MODES, NO_EXPIRY, ALWAYS;
+var KEY_DECODER, NO_EXPIRY, ALWAYS;
 var init_keys = __esm(() => {
-  init_bytes();
   init_shown_bytes();
   init_tuple_format();
   init_codec();
   init_errors2();
   init_known_options();
-  MODES = new Set(["linearizable", "lease", "follower"]);
+  KEY_DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
   NO_EXPIRY = { kind: "none" };
   ALWAYS = { kind: "always" };
 });
@@ -2399,7 +2531,7 @@ class BinaryFrameReader {
     this.#isHeld = true;
   }
 }
-var BINARY_MAGIC, BINARY_VERSION_MIN = 1, BINARY_VERSION_MAX = 1, BINARY_HEADER_BYTES = 16, GREETING_FRAME_BYTES_MAX, COMPRESSED_BODY_BYTES_MIN = 1024, EXPANSION_MAX = 100, NO_REQUEST = 0, SCANS_OF_CONNECTION_MAX = 16, TRANSACTIONS_OF_CONNECTION_MAX = 256, STEP_OPERATIONS_MAX = 1024, TRANSACTION_LOCKS_MAX = 1e4, TRANSACTION_MS_MAX = 600000, LENGTH_AND_CRC_BYTES = 8, FLAG_COMPRESSED = 1, NO_TRANSACTION_QUERIES = "a query in a transaction needs all members to run a build that has the feature queriesInTransactions", STARVED_BY_WRITES = "plain writes keep changing what it has queried or scanned, and do not wait for it; make them in transactions with the same query";
+var BINARY_MAGIC, BINARY_VERSION_MIN = 1, BINARY_VERSION_MAX = 1, BINARY_HEADER_BYTES = 16, GREETING_FRAME_BYTES_MAX, COMPRESSED_BODY_BYTES_MIN = 1024, EXPANSION_MAX = 100, NO_REQUEST = 0, SCANS_OF_CONNECTION_MAX = 16, TRANSACTIONS_OF_CONNECTION_MAX = 256, STEP_OPERATIONS_MAX = 1024, TRANSACTION_LOCKS_MAX = 1e4, TRANSACTION_MS_MAX = 600000, LENGTH_AND_CRC_BYTES = 8, FLAG_COMPRESSED = 1, STARVED_BY_WRITES = "plain writes keep changing what it has queried or scanned, and do not wait for it; make them in transactions with the same query";
 var init_binary_format = __esm(() => {
   init_bytes();
   init_errors();
@@ -3212,7 +3344,7 @@ function scheduleNameProblem({ length }) {
   const isValid = length > 0 && length <= SCHEDULE_NAME_BYTES_MAX;
   return isValid ? null : `the name of a schedule has 1 to ${SCHEDULE_NAME_BYTES_MAX} bytes`;
 }
-var QUEUE_NAME_BYTES_MAX = 128, JOB_ID_BYTES_MAX = 256, SCHEDULE_NAME_BYTES_MAX = 200, SCHEDULE_VALUE_BYTES_MAX, EVERY_MS, JOB_ERROR_BYTES_MAX = 1024, ADDS_MAX = 32, JOBS_MAX = 256, JOBS_BYTES_MAX, LEASE_TOKEN_BYTES = 14, TAKE_NAME_BYTES = 12, JOB_STATES, NAME_BYTES_MAX2 = 1024, once, BUCKET, QUEUE, newJob, job, report, RULE, schedule, QUEUE_REQUESTS, QUEUE_REPLIES;
+var QUEUE_NAME_BYTES_MAX = 128, JOB_ID_BYTES_MAX = 256, SCHEDULE_NAME_BYTES_MAX = 200, SCHEDULE_VALUE_BYTES_MAX, EVERY_MS, JOB_ERROR_BYTES_MAX = 1024, ADDS_MAX = 32, JOBS_MAX = 256, JOBS_BYTES_MAX, LEASE_TOKEN_BYTES = 14, TAKE_NAME_BYTES = 12, JOB_STATES, NAME_BYTES_MAX2 = 1024, once, BUCKET2, QUEUE, newJob, job, report, RULE, schedule, QUEUE_REQUESTS, QUEUE_REPLIES;
 var init_queue_format = __esm(() => {
   init_binary_operation_format();
   init_pack_fields();
@@ -3221,8 +3353,8 @@ var init_queue_format = __esm(() => {
   JOBS_BYTES_MAX = 1024 * 1024;
   JOB_STATES = ["waiting", "delayed", "running", "failed"];
   once = { write: encodeOnce, read: decodeOnce };
-  BUCKET = { deadlineMs: count, bucket: text3(NAME_BYTES_MAX2) };
-  QUEUE = { ...BUCKET, queue: bytes2 };
+  BUCKET2 = { deadlineMs: count, bucket: text3(NAME_BYTES_MAX2) };
+  QUEUE = { ...BUCKET2, queue: bytes2 };
   newJob = struct({ id: bytes2, isIdChosen: bool, atMs: orNil(count), delayMs: count, order: count, value: bytes2 });
   job = struct({
     id: bytes2,
@@ -3248,7 +3380,7 @@ var init_queue_format = __esm(() => {
   RULE = { everyMs: count, cron: text3(NAME_BYTES_MAX2), timeZone: text3(NAME_BYTES_MAX2) };
   schedule = struct({ queue: bytes2, name: bytes2, ...RULE, nextMs: count, value: bytes2 });
   QUEUE_REQUESTS = {
-    checkQueues: [85, BUCKET],
+    checkQueues: [85, BUCKET2],
     addJobs: [86, { ...QUEUE, once, transaction: orNil(count), attempts: count32, jobs: listOf(newJob, ADDS_MAX) }],
     workJobs: [
       87,
@@ -3330,14 +3462,14 @@ function encodeRequest(request, into) {
   if (request.type === "operation")
     OPERATION.write(into, request);
   else
-    CODEC.write(into, request);
+    CODEC2.write(into, request);
 }
 function dropRequest(bucket, { force = false, confirmed = false }) {
   if (confirmed === true)
     return { type: "confirmedDropBucket", bucket, isForced: force === true };
   return { type: force === true ? "forceDropBucket" : "dropBucket", bucket };
 }
-var NAME_BYTES_MAX3 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket2, schemaText, mode, level, stamp, once2, operation, operations, settingText, bound, point, RANGE2, SCAN2, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, SCHEMA_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC, RequestType;
+var NAME_BYTES_MAX3 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket2, schemaText, mode, level, stamp, once2, operation, operations, settingText, bound, point, RANGE2, SCAN2, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, SCHEMA_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC2, RequestType;
 var init_binary_request_format = __esm(() => {
   init_errors();
   init_binary_format();
@@ -3564,8 +3696,8 @@ var init_binary_request_format = __esm(() => {
     ...FIND_REQUESTS,
     ...QUEUE_REQUESTS
   };
-  CODEC = messages(REQUESTS);
-  RequestType = CODEC.numbers;
+  CODEC2 = messages(REQUESTS);
+  RequestType = CODEC2.numbers;
 });
 
 // src/core/bytes/slab-bytes.ts
@@ -3875,10 +4007,10 @@ function encodeReply(reply, into) {
   else if (reply.type === "done")
     DONE.write(into, reply);
   else
-    CODEC2.write(into, reply);
+    CODEC3.write(into, reply);
 }
 function decodeReply(type, from) {
-  const reply = CODEC2.read(type, from);
+  const reply = CODEC3.read(type, from);
   if (reply !== null)
     from.finish();
   return reply;
@@ -3889,7 +4021,7 @@ function isLastReply(reply) {
 function messageCredits(payload) {
   return MESSAGE_CREDITS + payload.length;
 }
-var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entry, entries, scannedEntries, bucket3, figureFields, figure, compression, shardCount, layout, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC2, ReplyType, MESSAGE_CREDITS = 64;
+var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entry, entries, scannedEntries, bucket3, figureFields, figure, compression, shardCount, layout, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC3, ReplyType, MESSAGE_CREDITS = 64;
 var init_binary_reply_format = __esm(() => {
   init_errors();
   init_binary_request_format();
@@ -4052,12 +4184,12 @@ var init_binary_reply_format = __esm(() => {
     pointsPerShard: count32,
     members: listOf(member),
     leaders: listOf(integer2),
-    ring: optional(struct({
+    ring: struct({
       epoch: count,
       buckets: listOf(words),
       localReads: optional(listOf(words)),
       localWrites: optional(listOf(words))
-    })),
+    }),
     moveCount: optional(count)
   });
   TOPOLOGY = {
@@ -4129,7 +4261,7 @@ var init_binary_reply_format = __esm(() => {
     pong: [130, {}],
     results: [137, { results }],
     page: [138, { isLast: bool, entries: scannedEntries }],
-    buckets: [139, { buckets: listOf(bucket3), layouts: optional(listOf(layout)) }],
+    buckets: [139, { buckets: listOf(bucket3), layouts: listOf(layout) }],
     session: [140, { session: count }],
     topology: [141, TOPOLOGY],
     status: [142, { node: words, figures: listOf(figure) }],
@@ -4145,8 +4277,8 @@ var init_binary_reply_format = __esm(() => {
     ...QUEUE_REPLIES,
     ...operationReplies(0)
   };
-  CODEC2 = messages(REPLIES);
-  ReplyType = CODEC2.numbers;
+  CODEC3 = messages(REPLIES);
+  ReplyType = CODEC3.numbers;
 });
 
 // src/wire/body-compression.ts
@@ -4160,8 +4292,8 @@ function compressedBody(name, body) {
 }
 function compress(name, body) {
   if (name === "deflate")
-    return plainBytes(zlib.deflateSync(body, { level: LEVEL2 }));
-  return plainBytes(zlib.zstdCompressSync(body, { params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL2 } }));
+    return plainBytes(zlib.deflateSync(body, { level: LEVEL3 }));
+  return plainBytes(zlib.zstdCompressSync(body, { params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL3 } }));
 }
 function expand(name, compressed, expandedBytes) {
   const options = { maxOutputLength: Math.max(1, expandedBytes) };
@@ -4178,7 +4310,7 @@ function expand(name, compressed, expandedBytes) {
 function hasZstd() {
   return typeof zlib.zstdCompressSync === "function" && typeof zlib.zstdDecompressSync === "function";
 }
-var WORTHWHILE_SHARE = 0.9, LEVEL2 = 1, COMPRESSIONS;
+var WORTHWHILE_SHARE = 0.9, LEVEL3 = 1, COMPRESSIONS;
 var init_body_compression = __esm(() => {
   init_bytes();
   init_errors();
@@ -5211,7 +5343,7 @@ class OpenCalls {
     const idleMsMax = options?.timeoutMs ?? this.#timeoutMs;
     const drainMsMax = scope === "call" ? idleMsMax : Number.POSITIVE_INFINITY;
     const parent = this.current;
-    const call = { parent, drainMsMax, idleMsMax, idleMs: 0, requestCount: 0, onAbandoned: null, onWrite: null };
+    const call = { parent, drainMsMax, idleMsMax, idleMs: 0, requestCount: 0, onAbandoned: null };
     this.#calls.add(call);
     try {
       return await this.#context.run(call, steps);
@@ -5226,15 +5358,6 @@ class OpenCalls {
     const call = this.current;
     if (call !== undefined)
       call.onAbandoned = release;
-  }
-  onWrite(listener) {
-    const call = this.current;
-    if (call !== undefined)
-      call.onWrite = listener;
-  }
-  noteWrite(bucket) {
-    for (let call = this.current;call !== undefined; call = call.parent)
-      call.onWrite?.(bucket);
   }
   grantGrace(ms, onBegin) {
     const call = this.current;
@@ -5281,7 +5404,6 @@ class OpenCalls {
   #remove(call) {
     call.parent = undefined;
     call.onAbandoned = null;
-    call.onWrite = null;
     call.grace = undefined;
     if (!this.#calls.delete(call) || this.#calls.size > 0)
       return;
@@ -5304,6 +5426,61 @@ async function counted(calls, request) {
 }
 var CHECK_MS = 50, CLOSER_IDLE_MS = 300;
 var init_open_calls = () => {};
+
+// src/client/transport/outer-calls.ts
+import { AsyncLocalStorage as AsyncLocalStorage2 } from "node:async_hooks";
+
+class OuterCalls {
+  #context = new AsyncLocalStorage2;
+  #running = new Set;
+  guard(reads, work) {
+    this.#running.add(reads);
+    return this.#context.run(reads, work);
+  }
+  end(reads) {
+    if (this.#running.delete(reads) && this.#running.size === 0 && !("Bun" in globalThis))
+      this.#context.disable();
+  }
+  outside(work) {
+    return this.isGuarded ? this.#context.run(undefined, work) : work();
+  }
+  get isGuarded() {
+    return this.#running.size > 0 && this.#running.has(this.#context.getStore());
+  }
+  noteRead(bucket) {
+    if (this.isGuarded)
+      this.#context.getStore().add(bucket);
+  }
+  refuseWrite() {
+    if (this.isGuarded)
+      throw outerWriteError();
+  }
+  check(request, isRead) {
+    if (ON_KEYS.has(request.type))
+      return;
+    if (!isRead || REPEATABLE_WRITES.has(request.type))
+      this.refuseWrite();
+    else if ("bucket" in request && !("queue" in request) && !STABLE_READS.has(request.type))
+      this.noteRead(request.bucket);
+  }
+}
+function outerWriteError() {
+  return new InvalidArgumentError("a transaction's function cannot write through db, because each attempt would repeat the write and no rollback would undo it; use tx.bucket(…) or tx.queue(…), make the call after the transaction, or wrap it in tx.outside(() => …)");
+}
+var ON_KEYS, REPEATABLE_WRITES, STABLE_READS;
+var init_outer_calls = __esm(() => {
+  init_errors2();
+  ON_KEYS = new Set(["operation", "batch"]);
+  REPEATABLE_WRITES = new Set(["createIndex", "clearJobs"]);
+  STABLE_READS = new Set([
+    "checkQueues",
+    "setBucket",
+    "listIndexes",
+    "listSchemas",
+    "readAt",
+    "countAt"
+  ]);
+});
 
 // src/client/transport/call-deadline.ts
 function onAbort(signal, run) {
@@ -5566,7 +5743,7 @@ class Routes {
     this.#reports.delete(node);
     this.#reports.set(node, leaders);
     this.#chooseLeaders();
-    if (ring !== undefined && ring.epoch >= this.#ringEpoch) {
+    if (ring.epoch >= this.#ringEpoch) {
       this.#ringEpoch = ring.epoch;
       this.#quorumBuckets = new Set(ring.buckets);
       this.#localReads = new Set(ring.localReads);
@@ -5592,9 +5769,6 @@ class Routes {
     if (level !== undefined)
       return parseLevel(level) === "local_quorum";
     return (isWrite ? this.#localWrites : this.#localReads).has(bucket);
-  }
-  get isBeforeRings() {
-    return this.#topology !== null && this.#topology.ring === undefined;
   }
   leaderOf(bucket, key) {
     const shard = this.shardOf(bucket, key);
@@ -5801,6 +5975,8 @@ function bucketRead({ nodes, routes }, request) {
 class RetryingCaller {
   closedBy = null;
   heldPops = new HeldPops;
+  outerCalls = new OuterCalls;
+  writeCounts = new Map;
   settings;
   routes;
   nodes;
@@ -5855,6 +6031,8 @@ class RetryingCaller {
   async#perform(call, options, types) {
     if (this.isClosed)
       throw this.closedError();
+    if (this.outerCalls.isGuarded)
+      this.outerCalls.check(call.request(0, null), call.kind === "read");
     if (call.kind === "admin")
       this.heldPops.release();
     const deadline = this.deadline(options);
@@ -5937,8 +6115,7 @@ class RetryingCaller {
       const { error } = verdict;
       if (error.code === "SESSION_GONE" && claim !== null && doubt === null)
         throw new SessionLost;
-      const isPassed = call.passesOldNodes === true && isOutdated(error);
-      if (verdict.kind === "failed" && !isPassed)
+      if (verdict.kind === "failed")
         throw lastError(error, doubt);
       if (verdict.kind === "again" && verdict.inDoubt && call.kind !== "read")
         doubt = error;
@@ -5948,7 +6125,7 @@ class RetryingCaller {
       avoided = channel;
       this.#retrying?.(error, channel);
       call.onRetry?.(error);
-      if (isPassed || call.isQuorum === true && error.code === "NO_QUORUM") {
+      if (call.isQuorum === true && error.code === "NO_QUORUM") {
         refusers = (refusers ?? new Set).add(channel.node);
         next = await this.nodes.otherThan(refusers, deadline);
         if (next === null)
@@ -5973,7 +6150,7 @@ class RetryingCaller {
       const [found] = buckets;
       if (found === undefined)
         return null;
-      const { width, slots } = layouts?.[0] ?? { width: this.routes.shardCount, slots: false };
+      const { width, slots } = layouts[0];
       return { seed: found.seed, shard: found.shard ?? null, width, hasSlots: slots };
     } catch (cause) {
       if (cause instanceof EnvelopeError)
@@ -6036,6 +6213,7 @@ var init_retrying_caller = __esm(() => {
   init_held_pops();
   init_nodes();
   init_open_calls();
+  init_outer_calls();
   init_call_deadline();
   init_retry_policy();
   init_routes();
@@ -6130,6 +6308,19 @@ async function inParallel(items, run) {
 }
 var PARALLEL_MAX = 256;
 
+// src/client/stopped-midway.ts
+function stoppedMidway(cause, retryIfSafe) {
+  if (!(cause instanceof EnvelopeError))
+    return cause;
+  const message = cause.message.replace(NOTHING_DONE, "the earlier changes stay");
+  return errorOf(cause.code, message, cause.retry === "safe" ? retryIfSafe : cause.retry, cause.cause);
+}
+var NOTHING_DONE;
+var init_stopped_midway = __esm(() => {
+  init_errors2();
+  NOTHING_DONE = /(?<=[;,] )(?:nothing was \w+|it was not executed)/g;
+});
+
 // src/client/result-json.ts
 function jsonFields(result) {
   return withToJson(result, fieldsAsJson);
@@ -6219,7 +6410,8 @@ class WriteBatch {
     this.#amounts[this.size - 1] = by;
     return this;
   }
-  append(key, piece) {
+  append(key, piece, unwanted) {
+    refuseOptions("batch.append", unwanted);
     const value = pieceBytes(piece);
     const operation = { type: "append", key: keyBytes(key), value };
     return this.#add(operation);
@@ -6233,8 +6425,12 @@ class WriteBatch {
     return this.#add(operation);
   }
   async commit(given = {}) {
-    checkOptions("commit", given);
-    return await this.#calls.whole(given, (options) => this.#commit(options));
+    const options = checkOptions("commit", given);
+    const isAtomic = options.atomic === true;
+    const results = await this.#calls.wholeWrite(options, (options) => this.#commit(options));
+    if (!isAtomic && results.some(errorIn))
+      throw batchError(results);
+    return results;
   }
   async#commit({ atomic, ...options }) {
     if (this.#isCommitted)
@@ -6331,6 +6527,19 @@ class WriteBatch {
     }
   }
 }
+function errorIn(result) {
+  return result.kind === "failed" && !(result.error instanceof ConflictError) ? result.error : undefined;
+}
+function batchError(results) {
+  const errors = results.map(errorIn);
+  const cause = errors.find((error) => error?.retry === "unknown") ?? errors.find(Boolean);
+  const doneCount = results.filter(({ kind }) => kind !== "failed").length;
+  const problem = cause.message.replace(NOTHING_DONE, "this step changed nothing");
+  const done = `${doneCount} of ${results.length} steps are done, as error.results shows`;
+  const retry = cause.retry === "safe" && doneCount > 0 ? "unknown" : cause.retry;
+  const message = `step ${errors.indexOf(cause)} of the batch failed: ${problem}; ${done}`;
+  return Object.assign(errorOf(cause.code, message, retry, cause.cause), { results });
+}
 function withVersion(result, version) {
   return version === undefined ? result : Object.defineProperty(result, "version", { value: version });
 }
@@ -6355,6 +6564,7 @@ var init_batch = __esm(() => {
   init_keys();
   init_known_options();
   init_retry_policy();
+  init_stopped_midway();
   init_result_json();
 });
 
@@ -6710,7 +6920,7 @@ class KeyCalls {
     this.caller = caller;
     this.bucket = checkedText(bucket);
     this.readMode = captured(read) ?? caller.settings.read;
-    this.level = checked({ level }).level;
+    this.level = level;
   }
   get isQuorum() {
     return this.caller.routes.isQuorum(this.bucket);
@@ -6726,9 +6936,10 @@ class KeyCalls {
     return this.writing(() => this.whole(given, steps));
   }
   writing(steps) {
-    return steps();
+    return this.caller.outerCalls.isGuarded ? Promise.reject(outerWriteError()) : steps();
   }
   read(operation, options, ...types) {
+    this.noteRead();
     this.caller.heldPops.release(operation.key);
     const { mode, staleMs } = wireMode(options.read ?? this.readMode);
     const { bucket, isQuorum } = this;
@@ -6754,7 +6965,15 @@ class KeyCalls {
     return this.transmit(operation, tellsVersion, options, types);
   }
   noteWrite() {
-    this.caller.openCalls.noteWrite(this.bucket);
+    this.guardWrite();
+    const { writeCounts } = this.caller;
+    writeCounts.set(this.bucket, (writeCounts.get(this.bucket) ?? 0) + 1);
+  }
+  guardWrite() {
+    this.caller.outerCalls.refuseWrite();
+  }
+  noteRead() {
+    this.caller.outerCalls.noteRead(this.bucket);
   }
   transmit(operation, tellsVersion, options, types) {
     this.caller.heldPops.release(operation.key);
@@ -6798,6 +7017,8 @@ class KeyCalls {
     const kind = isAtomic || first.type === "put" ? "write" : "read";
     if (kind === "write")
       this.noteWrite();
+    else
+      this.noteRead();
     const call = {
       kind,
       isQuorum,
@@ -6815,9 +7036,8 @@ class KeyCalls {
     return false;
   }
   scanRequest(options) {
-    const { level = this.level, partition, ...range } = checked(options);
-    if (partition !== undefined && this.caller.routes.isBeforeRings)
-      throw new InvalidArgumentError(NO_PARTITIONS);
+    this.noteRead();
+    const { level = this.level, partition, ...range } = options;
     return { ...wireScan(this.bucket, range), level, partition };
   }
   requirePresent() {}
@@ -6831,18 +7051,12 @@ class KeyCalls {
     return this.isQuorum ? nodes.nearNode(murmur3(key, 0, key.length, 0) >>> 0) : routes.leaderOf(this.bucket, key);
   }
   #levelOf({ level }) {
-    return level === undefined ? this.level : checked({ level }).level;
+    return level ?? this.level;
   }
 }
 async function ask(caller, kind, request, options, type) {
   checkOptions("call", options);
   return caller.perform(plainCall(kind, request), options, [type]);
-}
-function checked(options) {
-  const problem = levelProblem(options);
-  if (problem !== null)
-    throw new InvalidArgumentError(problem);
-  return options;
 }
 function argumentBytes(argument) {
   if (typeof argument === "number" || typeof argument === "bigint")
@@ -6873,7 +7087,7 @@ var init_key_calls = __esm(() => {
   init_captured();
   init_bytes();
   init_murmur3();
-  init_levels();
+  init_outer_calls();
   init_retry_policy();
   init_retrying_caller();
   init_codec();
@@ -6904,6 +7118,7 @@ var REQUEST_WAIT_MS = 30000, REPLY_MS = 1000, PAUSE_MS = 100, QueueTaker;
 var init_queue_taker = __esm(() => {
   init_bytes();
   init_errors2();
+  init_keys();
   init_known_options();
   init_call_deadline();
   init_caller_frames();
@@ -6922,7 +7137,7 @@ var init_queue_taker = __esm(() => {
       checkOptions("pop", given);
       const { calls, options } = this.#place;
       const { waitMs = 0, signal } = given;
-      if (typeof waitMs !== "number" || !(waitMs >= 0))
+      if (!(checkedDuration(waitMs, "waitMs") >= 0))
         throw new InvalidArgumentError("waitMs is a number from 0, or Infinity");
       if (calls.isInTransaction) {
         if (waitMs > 0)
@@ -6932,8 +7147,6 @@ var init_queue_taker = __esm(() => {
       if (waitMs === 0 && signal == null)
         return await this.#attempt(pop, options, options);
       const signals = [signal, options.signal].filter((one) => one != null);
-      for (const one of signals)
-        calls.caller.deadline({ signal: one }).release();
       const ending = new AbortController;
       const stops = [...signals, calls.caller.closing].map((one) => {
         if (one.aborted)
@@ -6950,7 +7163,6 @@ var init_queue_taker = __esm(() => {
     async#takeWithin(pop, endMs, signal) {
       const { caller } = this.#place.calls;
       const { signal: _, ...unabortable } = this.#place.options;
-      let nodeWaits = true;
       while (!signal.aborted) {
         try {
           const taken = await this.#attempt(pop, { ...unabortable, signal }, unabortable);
@@ -6967,11 +7179,9 @@ var init_queue_taker = __esm(() => {
         const waitMs = Math.max(1, Math.ceil(Math.min(endMs - performance.now(), REQUEST_WAIT_MS)));
         const deadline = caller.deadline({ timeoutMs: waitMs + REPLY_MS, signal });
         try {
-          const outcome = nodeWaits ? await caller.performWait(this.#waitCall(pop), deadline).then(isFound, asOutcome) : null;
+          const outcome = await caller.performWait(this.#waitCall(pop), deadline).then(isFound, asOutcome);
           if (outcome === true)
             this.#expected = Math.max(this.#expected, 1);
-          if (outcome instanceof EnvelopeError && outcome.code === "PROTOCOL")
-            nodeWaits = false;
           if (typeof outcome !== "boolean")
             await deadline.sleep(Math.min(PAUSE_MS, waitMs));
         } finally {
@@ -7031,8 +7241,19 @@ var init_queue_taker = __esm(() => {
 });
 
 // src/client/collections/collections.ts
-function waitOptionsIn([first, ...others]) {
-  return others.length === 0 && Object.prototype.toString.call(first) === "[object Object]" ? first : {};
+function refusingOptions(takingObjects, handle) {
+  for (const name in handle) {
+    if (takingObjects.includes(name))
+      continue;
+    const method = handle[name];
+    const checked = async (...given) => {
+      for (let i = method.length;i < given.length; i++)
+        refuseOptions(name, given[i], OPTIONS_ADVICE);
+      return await method(...given);
+    };
+    handle[name] = checked;
+  }
+  return handle;
 }
 function fieldsOf2(fields) {
   if (fields instanceof Promise)
@@ -7045,7 +7266,7 @@ function hashOf(calls) {
     const [names, values] = [entries.map(([name]) => name), entries.map(([, value]) => value)];
     return entries.length === 0 ? 0 : Number(await calls.writeValues("hset", [], values, names));
   };
-  return {
+  return refusingOptions([], {
     size: () => calls.read("hlen").then(Number),
     get: (field) => calls.read("hget", field).then(calls.decode),
     getMany: async (fields) => checkedList(fields, "fields").length === 0 ? [] : calls.read("hmget", ...fields).then(calls.decodeAll),
@@ -7056,7 +7277,7 @@ function hashOf(calls) {
     delete: (...fields) => calls.writeEach("hdel", fields),
     increment: (field, by = 1) => calls.write("hincrbyfloat", [field, by]).then(numberOf),
     [Symbol.asyncIterator]: () => calls.scan("hscan", calls.decodePairs)
-  };
+  });
 }
 function listOf2(calls) {
   const size = () => calls.read("llen").then(Number);
@@ -7064,7 +7285,7 @@ function listOf2(calls) {
   const bounds = (start, end) => end === 0 ? [1, 0] : [start, (end ?? 0) - 1];
   const slice = (start = 0, end) => calls.read("lrange", ...bounds(start, end)).then(calls.decodeAll);
   const take = calls.pops(() => LIST);
-  return {
+  return refusingOptions(["push", "unshift", "pop", "shift"], {
     size,
     push: (...values) => add("rpush", values),
     unshift: (...values) => add("lpush", values.reverse()),
@@ -7075,11 +7296,11 @@ function listOf2(calls) {
     slice,
     trim: async (start, end) => void await calls.write("ltrim", bounds(start, end)),
     [Symbol.asyncIterator]: () => paged((count) => slice(count, count + PAGE_MEMBERS))
-  };
+  });
 }
 function setOf(calls) {
   const take = calls.pops(() => SET);
-  return {
+  return refusingOptions(["pop"], {
     size: () => calls.read("scard").then(Number),
     add: (...members) => calls.writeEach("sadd", members),
     delete: (...members) => calls.writeEach("srem", members),
@@ -7087,37 +7308,49 @@ function setOf(calls) {
     members: async () => jsonSet(new Set((await calls.read("smembers")).map(textOf))),
     pop: async (...given) => optional2(textOf)(await take({ name: "spop" }, given)),
     [Symbol.asyncIterator]: () => calls.scan("sscan", (items) => items.map(textOf))
-  };
+  });
 }
 function sortedSetOf(calls) {
   const scored = (flat) => pairsIn(flat).map(([member, score]) => ({ member: textOf(member), score: numberOf(score) }));
   const take = calls.pops(() => SORTED_SET);
-  return {
+  return refusingOptions(["rank", "range", "count", "popMin", "popMax"], {
     size: () => calls.read("zcard").then(Number),
     set: (member, score) => calls.write("zadd", [score, member]).then(Boolean),
     increment: (member, by = 1) => calls.write("zincrby", [by, member]).then(numberOf),
     delete: (...members) => calls.writeEach("zrem", members),
     score: (member) => calls.read("zscore", member).then(optional2(numberOf)),
-    rank: (member, { reverse } = {}) => calls.read(reverse ? "zrevrank" : "zrank", member).then(optional2(Number)),
-    range({ min = "-inf", max = "inf", reverse, offset = 0, limit = -1 } = {}) {
+    async rank(member, options = {}) {
+      checkOptions("rank", options);
+      return calls.read(options.reverse ? "zrevrank" : "zrank", member).then(optional2(Number));
+    },
+    async range(options = {}) {
+      checkOptions("a range of scores", options);
+      const { min = "-inf", max = "inf", reverse, offset = 0, limit = -1 } = options;
       const order = reverse ? [max, min, "REV"] : [min, max];
       return calls.read("zrange", ...order, "BYSCORE", "LIMIT", offset, limit, "WITHSCORES").then(scored);
     },
-    count: ({ min = "-inf", max = "inf" } = {}) => calls.read("zcount", min, max).then(Number),
+    async count(options = {}) {
+      checkOptions("a range of scores", options);
+      return calls.read("zcount", options.min ?? "-inf", options.max ?? "inf").then(Number);
+    },
     popMin: async (...given) => scored(await take({ name: "zpopmin" }, given) ?? [])[0],
     popMax: async (...given) => scored(await take({ name: "zpopmax" }, given) ?? [])[0],
     [Symbol.asyncIterator]: () => paged((count) => calls.read("zrange", count, count + PAGE_MEMBERS - 1, "WITHSCORES").then(scored))
-  };
+  });
 }
 function streamOf(calls) {
-  const range = ({ after, limit, reverse } = {}) => {
+  const range = async (options = {}) => {
+    checkOptions("a range of a stream", options);
+    const { after, limit, reverse } = options;
     const [first, last] = reverse ? ["+", "-"] : ["-", "+"];
     const args = [after === undefined ? first : `(${after}`, last, ...limit === undefined ? [] : ["COUNT", limit]];
     return calls.read(reverse ? "xrevrange" : "xrange", ...args).then((items) => streamEntries(calls, items));
   };
-  return {
+  return refusingOptions(["add", "range", "group"], {
     size: () => calls.read("xlen").then(Number),
-    async add(fields, { maxLength } = {}) {
+    async add(fields, options = {}) {
+      checkOptions("stream.add", options);
+      const { maxLength } = options;
       const before = maxLength === undefined ? ["*"] : ["MAXLEN", maxLength, "*"];
       const values = fieldsOf2(fields).map(([, value]) => value);
       return textOf(await calls.writeValues("xadd", before, values, Object.keys(fields)));
@@ -7125,13 +7358,16 @@ function streamOf(calls) {
     range,
     delete: (...ids) => calls.writeEach("xdel", ids),
     trim: (maxLength) => calls.write("xtrim", ["MAXLEN", maxLength]).then(Number),
-    group: (name) => groupOf(calls, name),
+    group(name, unwanted) {
+      refuseOptions("group", unwanted, OPTIONS_ADVICE);
+      return groupOf(calls, name);
+    },
     [Symbol.asyncIterator]: () => paged((_, last) => range({ limit: PAGE_MEMBERS, ...last && { after: last.id } }))
-  };
+  });
 }
 function groupOf(calls, name) {
   const take = calls.pops(() => ({ of: "stream", group: argumentBytes(name), count: (send) => unread(send, name) }));
-  return {
+  return refusingOptions(["read"], {
     create: (after = "0") => calls.write("xgroup create", [name, after, "MKSTREAM"]).then(Boolean, (cause) => {
       if (cause instanceof InvalidArgumentError && cause.message.includes("BUSYGROUP"))
         return false;
@@ -7144,6 +7380,7 @@ function groupOf(calls, name) {
     },
     acknowledge: (...ids) => calls.writeEach("xack", ids, name),
     claim: (consumer, idleMs, limit = 1) => calls.whole(async () => {
+      checkedDuration(idleMs, "idleMs");
       for (let cursor = "0-0";; ) {
         const [next, claimed] = await calls.write("xautoclaim", [
           name,
@@ -7158,7 +7395,7 @@ function groupOf(calls, name) {
           return streamEntries(calls, claimed);
       }
     })
-  };
+  });
 }
 async function unread(send, name) {
   const groups = (await send("xinfo groups")).map((flat) => new Map(pairsIn(flat).map(([field, value]) => [textOf(field), value])));
@@ -7190,7 +7427,7 @@ function numberOf(result) {
 function optional2(convert) {
   return (result) => result === null ? undefined : convert(result);
 }
-var PAGE_MEMBERS = 256, REPLIES2, CollectionCalls, LIST, SET, SORTED_SET;
+var PAGE_MEMBERS = 256, REPLIES2, CollectionCalls, OPTIONS_ADVICE = "pass timeoutMs and signal to the handle, and set an expiry with bucket.expire", LIST, SET, SORTED_SET;
 var init_collections = __esm(() => {
   init_captured();
   init_codec();
@@ -7211,11 +7448,10 @@ var init_collections = __esm(() => {
     #key;
     #options;
     constructor(calls, values, key, options = {}) {
-      checkOptions("call", options);
       this.#calls = calls;
       this.#values = values;
       this.#key = keyBytes(key);
-      this.#options = captured(options);
+      this.#options = captured(checkOptions("call", options));
     }
     async read(name, ...args) {
       return callResult(await this.#calls.read(this.#operation(name, args), this.#options, ...REPLIES2));
@@ -7230,7 +7466,7 @@ var init_collections = __esm(() => {
       let taker;
       return async (pop, given) => {
         taker ??= new QueueTaker({ calls: this.#calls, key: this.#key, options: this.#options, write: this.#write.bind(this) }, queue());
-        return await taker.take(pop, waitOptionsIn(given));
+        return await taker.take(pop, optionsOfCallback(given.length === 1 ? given[0] : undefined));
       };
     }
     async writeEach(name, members, ...before) {
@@ -7280,14 +7516,38 @@ var init_collections = __esm(() => {
 });
 
 // src/client/find/query-json.ts
-function checkedObject(options) {
-  if (typeof options === "object" && options !== null && !Array.isArray(options))
-    return options;
-  throw new InvalidArgumentError("options are an object");
+function refuseStructured(codecName) {
+  if (codecName === "structured")
+    throw new InvalidArgumentError("indexes and queries read JSON, so they would miss all values of the codec `structured`; use `json` with a schema");
+}
+function checkConditions(where, depth = 0) {
+  if (typeof where !== "object" || where === null || depth > DEPTH_MAX)
+    return;
+  for (const name in where) {
+    const given = Reflect.get(where, name);
+    if (LOGICAL_OPERATORS.includes(name))
+      for (const part of [given].flat())
+        checkConditions(part, depth + 1);
+    else if (given === null || given?.eq === null || given?.ne === null)
+      throw new InvalidArgumentError(`the condition on ${name.slice(0, 64)} is null; write { exists: false } to find values without it, or { exists: true } for the others`);
+    else
+      checkDates(given, name, 0);
+  }
+}
+function checkDates(operand, name, depth) {
+  if (typeof operand !== "object" || operand === null || depth > 2)
+    return;
+  const loss = operand instanceof Date ? refusalOfYear(operand) : null;
+  if (loss !== null)
+    throw new InvalidArgumentError(`JSON would lose ${loss} in the condition on ${name.slice(0, 64)}; use a nearer date`);
+  for (const inner in operand)
+    checkDates(Reflect.get(operand, inner), name, depth + 1);
 }
 function wireOptions(given) {
   const { prefix } = given;
-  const json = jsonOfFields(given, "", 0, (name) => !NOT_SENT.has(name));
+  const isTuple = Array.isArray(prefix);
+  const isSent = (name) => name === "prefix" ? isTuple : !NOT_SENT.has(name);
+  const json = jsonOfFields(isTuple ? { ...given, prefix: true } : given, "", 0, isSent);
   return { options: json, prefixes: prefix === undefined ? [] : [rangeKey(prefix)] };
 }
 function jsonOf(value, place, depth) {
@@ -7304,7 +7564,7 @@ function jsonOf(value, place, depth) {
   if (Array.isArray(value))
     return `[${Array.from(value, (item, i) => jsonOf(item, `${place}[${i}]`, depth + 1))}]`;
   if (Object.prototype.toString.call(value) !== "[object Object]") {
-    const hint = value === undefined ? "; write null to find values without it" : ", which JSON cannot hold";
+    const hint = value === undefined ? "; write { exists: false } to find values without it" : ", which JSON cannot hold";
     throw new InvalidArgumentError(`${place.slice(1)} is ${String(value).slice(0, 64)}${hint}`);
   }
   return jsonOfFields(value, place, depth);
@@ -7323,11 +7583,13 @@ function jsonOfFields(value, place, depth, isSent) {
     throw new InvalidArgumentError(`${place.slice(1)}.${names[0].slice(0, 64)} is undefined`);
   return `{${json}}`;
 }
-var DEPTH_MAX = 100, NOT_SENT;
+var NOT_SENT;
 var init_query_json = __esm(() => {
   init_errors2();
   init_keys();
-  NOT_SENT = new Set(["timeoutMs", "signal", "traceparent", "prefix"]);
+  init_lost_values();
+  init_narrowing();
+  NOT_SENT = new Set(["timeoutMs", "signal", "traceparent"]);
 });
 
 // src/client/find/bucket-indexes.ts
@@ -7340,10 +7602,10 @@ class BucketIndexes {
     this.#caller = caller;
     this.#bucket = bucket;
   }
-  async create(name, given) {
-    if (this.#codecName === "structured")
-      throw new InvalidArgumentError("an index reads JSON, so it would miss all values of the codec `structured`");
-    const { wait: _, onProgress: __, ...definition } = checkedObject(given);
+  async create(name, options) {
+    refuseStructured(this.#codecName);
+    const given = checkOptions("indexes.create", options);
+    const { wait: _, onProgress: __, ...definition } = given;
     const build = () => this.createFrom(checkedText(name), wireOptions(definition), captured(given));
     const index = await this.#caller.openCalls.run(given, build, "call");
     const subject = `the index ${JSON.stringify(name)} of bucket ${this.#bucket}`;
@@ -7375,11 +7637,9 @@ class BucketIndexes {
     await ask(this.#caller, "admin", request, options, "done");
   }
   async verify(name, options = {}) {
-    checkOptions("call", options);
+    const terms = { ...checkOptions("call", options), timeoutMs: options.timeoutMs ?? VERIFY_MS };
     const call = plainCall("read", { type: "verifyIndex", bucket: this.#bucket, name: checkedText(name) });
-    const { type: _, ...report } = await this.#caller.perform(call, { timeoutMs: VERIFY_MS, ...options }, [
-      "indexReport"
-    ]);
+    const { type: _, ...report } = await this.#caller.perform(call, terms, ["indexReport"]);
     return { ok: report.missing + report.stale + report.duplicates === 0, ...report };
   }
   async#list(options) {
@@ -7474,64 +7734,29 @@ async function* loopPages(fetch, options) {
     offset = undefined;
   }
 }
-function withoutRepeats(fetch) {
-  const seen = new Set;
+function withoutRepeats(fetch, { caller, bucket }) {
+  const writeCount = caller.writeCounts.get(bucket);
+  let earlier = new Set;
+  let latest = new Set;
+  const isNew = (key) => !earlier.has(key) && latest.size < latest.add(key).size;
   return async (options, mayBeShort) => {
+    if (latest.size >= REMEMBERED_KEYS_MIN && caller.writeCounts.get(bucket) === writeCount)
+      [earlier, latest] = [latest, new Set];
     const page = await fetch(options, mayBeShort);
-    const entries = page.entries.filter((entry) => !seen.has(byteString(keyOf(entry))));
-    for (const entry of entries)
-      seen.add(byteString(keyOf(entry)));
-    return { ...page, entries };
+    const isFixed = page.index === null && options.orderBy === undefined;
+    if (isFixed || page.cursor === null && earlier.size + latest.size === 0)
+      return page;
+    return { ...page, entries: page.entries.filter((entry) => isNew(byteString(keyOf(entry)))) };
   };
 }
 function withoutIndex(where) {
   return { $not: { $not: where } };
 }
-var LOOP_ENTRIES_MIN = 128, LOOP_ENTRIES_MAX = 2048;
+var LOOP_ENTRIES_MIN = 128, LOOP_ENTRIES_MAX = 2048, REMEMBERED_KEYS_MIN = 1e4;
 var init_found_pages = __esm(() => {
   init_bytes();
   init_query_json();
   init_stored_page();
-});
-
-// src/client/narrowing.ts
-function isReadable(options) {
-  return Object.prototype.toString.call(options) === "[object Object]" && !hasOption(options, "then");
-}
-function refuseUnreadable(call, options) {
-  if (!isReadable(options) || seemsEmpty(options) && !NARROWING_OPTIONS.some((name) => hasOption(options, name)))
-    throw new InvalidArgumentError(`${call} takes options such as { prefix } in a plain object; if they are a promise, await it; nothing was changed`);
-  if (hasOption(options, "where") && hasUnreadableFilter(Reflect.get(options, "where"), 0))
-    throw new InvalidArgumentError(`${call} cannot read where; write its conditions as the fields of a plain object; nothing was changed`);
-}
-function hasUnreadableFilter(where, depth) {
-  if (typeof where !== "object" || where === null || depth > DEPTH_MAX)
-    return false;
-  if (seemsEmpty(where))
-    return true;
-  const inner = Object.entries(where).flatMap(([name, part]) => LOGICAL_OPERATORS.includes(name) ? part : []);
-  return inner.some((part) => hasUnreadableFilter(part, depth + 1));
-}
-function seemsEmpty(value) {
-  if (Object.keys(value).length > 0)
-    return false;
-  const prototype = Object.getPrototypeOf(value);
-  return Reflect.ownKeys(value).length > 0 || prototype !== null && Object.getPrototypeOf(prototype) !== null;
-}
-function firstUndefined(given, used, names) {
-  return names.find((name) => hasOption(given, name) && Reflect.get(used, name) === undefined);
-}
-function refuseUndefined(call, given, used, names) {
-  const name = firstUndefined(given, used, names);
-  if (name !== undefined)
-    throw new InvalidArgumentError(`${name} of ${call} is ${Reflect.get(given, name)}; nothing was deleted`);
-}
-var LOGICAL_OPERATORS;
-var init_narrowing = __esm(() => {
-  init_captured();
-  init_errors2();
-  init_query_json();
-  LOGICAL_OPERATORS = ["$and", "$or", "$not"];
 });
 
 // src/client/read-many.ts
@@ -7593,7 +7818,7 @@ function decodedValue(values, { key, value, keyType, isOwned }) {
   return keyType === undefined ? values.decode(value, key, isOwned) : undefined;
 }
 function scanEntries(pages, values, given) {
-  const options = captured(given);
+  let options = captured(given);
   const origin = callOrigin();
   let page = [];
   let place = 0;
@@ -7617,7 +7842,7 @@ function scanEntries(pages, values, given) {
     return value.then((valid) => entryOf(stored, valid));
   };
   async function* walk() {
-    checkOptions("scan", options);
+    options = checkOptions("scan", options);
     keysOnly = options.keysOnly === true;
     versions = options.versions === true;
     if (versions && keysOnly)
@@ -7669,8 +7894,7 @@ async function* versionedPages(calls, pages, options) {
   }
 }
 async function scanPage(pages, values, given) {
-  checkOptions("scanPage", given);
-  const { after, limit = PAGE_ENTRIES, ...options } = given;
+  const { after, limit = PAGE_ENTRIES, ...options } = checkOptions("scanPage", given);
   const { lower, upper, isReverse } = wireScan("", { ...options, limit });
   const range = {};
   if (after !== undefined && after !== null && after !== "") {
@@ -7715,23 +7939,16 @@ function keyOfCursor(cursor, isReverse) {
   }
   throw new InvalidArgumentError("after is not the cursor of a page in this direction");
 }
-async function countKeys(calls, pages, options) {
-  checkOptions("count", options);
-  const { bucket, prefix, lower, upper, level } = calls.scanRequest(options);
+async function countKeys(calls, options) {
+  const { bucket, prefix, lower, upper, level } = calls.scanRequest(checkOptions("count", options));
   const { caller } = calls;
   if (prefix.length === 0 && lower === null && upper === null && level === undefined && !calls.isQuorum) {
     const call = bucketRead(caller, { type: "describeBucket", bucket, countKeys: true });
     return (await caller.perform(call, options, ["buckets"])).buckets[0]?.keyCount ?? 0;
   }
-  try {
-    const request = { type: "count", bucket, prefix, lower, upper, level };
-    const call = calls.isQuorum ? plainCall("read", request, caller.nodes.nearNode()) : bucketRead(caller, request);
-    return Number((await caller.perform({ ...call, isQuorum: calls.isQuorum }, options, ["integer"])).value);
-  } catch (cause) {
-    if (cause instanceof ProtocolError)
-      return countByScan(pages, options);
-    throw cause;
-  }
+  const request = { type: "count", bucket, prefix, lower, upper, level };
+  const call = calls.isQuorum ? plainCall("read", request, caller.nodes.nearNode()) : bucketRead(caller, request);
+  return Number((await caller.perform({ ...call, isQuorum: calls.isQuorum }, options, ["integer"])).value);
 }
 async function countByScan(pages, options) {
   let count = 0;
@@ -7739,12 +7956,14 @@ async function countByScan(pages, options) {
     count += page.length;
   return count;
 }
-async function clearKeys(pages, bucket, options) {
-  refuseUnreadable("clear", options);
-  checkOptions("clear", options);
+async function clearKeys(pages, bucket, given) {
+  refuseUnreadable("clear", given);
+  const options = checkOptions("clear", given);
   const { prefix: _prefix, start: _start, end: _end, ...ofDeletes } = options;
   const scan = { ...options, keysOnly: true, limit: CLEARED_OF_SCAN_MAX };
-  refuseUndefined("clear", options, scan, ["prefix", "start", "end"]);
+  const hidden = ["prefix", "start", "end"].find((name) => hasOption(given, name) && !(name in scan));
+  if (hidden !== undefined)
+    throw new InvalidArgumentError(`${hidden} must be an enumerable field; nothing was deleted`);
   let count = 0;
   for (let seenCount = scan.limit;seenCount === scan.limit; ) {
     seenCount = 0;
@@ -7776,19 +7995,6 @@ var init_ranges = __esm(() => {
   init_retrying_caller();
   init_key_types();
   init_result_json();
-});
-
-// src/client/stopped-midway.ts
-function stoppedMidway(cause, retryIfSafe) {
-  if (!(cause instanceof EnvelopeError))
-    return cause;
-  const message = cause.message.replace(NOTHING_DONE, "the earlier changes stay");
-  return errorOf(cause.code, message, cause.retry === "safe" ? retryIfSafe : cause.retry, cause.cause);
-}
-var NOTHING_DONE;
-var init_stopped_midway = __esm(() => {
-  init_errors2();
-  NOTHING_DONE = /(?<=[;,] )(?:nothing was \w+|it was not executed)/g;
 });
 
 // src/client/date-places.ts
@@ -8246,7 +8452,152 @@ var init_stored_dates = __esm(() => {
   };
 });
 
+// src/client/unseen-parts.ts
+import { isDeepStrictEqual as isDeepStrictEqual2 } from "node:util";
+function hasUnseenParts(stored, seen, above = []) {
+  if (stored === seen || typeof stored !== "object" || above.includes(stored))
+    return false;
+  above.push(stored);
+  const hasAny = isPlain(stored) && isPlain(seen) ? inFields(stored, seen, above) : inItems(stored, seen, above);
+  above.pop();
+  return hasAny;
+}
+function inFields(stored, seen, above) {
+  for (const name in stored)
+    if (Object.hasOwn(seen, name) ? hasUnseenParts(stored[name], seen[name], above) : stored[name] !== undefined)
+      return true;
+  return false;
+}
+function inItems(stored, seen, above) {
+  const all = itemsOf(stored);
+  const known = itemsOf(seen);
+  if (all === null || known === null)
+    return false;
+  if (all.length === known.length)
+    return all.some((one, at) => hasUnseenParts(one, known[at], above));
+  return all.length > 0 && known.some((kept) => all.every((one) => hasUnseenParts(one, kept, above)));
+}
+function withUnseenParts(stored, seen, next, path = "$") {
+  if (!hasUnseenParts(stored, seen))
+    return next;
+  if (isPlain(stored) && isPlain(seen)) {
+    if (!isPlain(next))
+      return next;
+    const fields = new Map(Object.entries(next));
+    for (const [name, old] of Object.entries(stored)) {
+      if (fields.has(name))
+        fields.set(name, withUnseenParts(old, seen[name], next[name], path + stepOf(name)));
+      else if (!Object.hasOwn(seen, name))
+        fields.set(name, old);
+    }
+    return Object.fromEntries(fields);
+  }
+  if (isDeepStrictEqual2(seen, next)) {
+    const isPaired = Array.isArray(stored) && Array.isArray(seen) && stored.length === seen.length;
+    return isPaired ? seen.map((one, at) => withUnseenParts(stored[at], one, one, `${path}[${at}]`)) : stored;
+  }
+  if (!itemsOf(next)?.length)
+    return next;
+  throw new InvalidArgumentError(`the change would erase the parts of ${path} that the schema leaves out; let it keep them, as z.looseObject does`);
+}
+function itemsOf(value) {
+  if (Array.isArray(value))
+    return value;
+  return value instanceof Map || value instanceof Set ? [...value] : null;
+}
+function withDigitsOf(stored, written) {
+  if (!mayHaveLongNumber(stored) || !text(stored).match(LONG_NUMBERS)?.some(isRounded))
+    return written;
+  const [before, after] = [numbered(stored), numbered(written)];
+  const unmoved = new Map;
+  pairNumbers(before, after, before.tree, after.tree, unmoved);
+  const sources = new Map;
+  for (const one of before.numbers)
+    sources.set(rounded(one), (sources.get(rounded(one)) ?? new Set).add(one));
+  const restored = (number, at) => {
+    const [source = number, ...others] = unmoved.has(at) ? [unmoved.get(at)] : sources.get(number) ?? [];
+    if (![source, ...others].some(isRounded))
+      return number;
+    if (others.length === 0)
+      return source;
+    throw new InvalidArgumentError(`the change would round ${source} and ${others[0]} to one number`);
+  };
+  return utf8(replaceNumbers(written, restored));
+}
+function withIntegersOf(stored, written) {
+  const floats = [...longNumbers(written, FLOAT_64)];
+  if (floats.length === 0)
+    return written;
+  const sources = new Map(floats.map(({ value }) => [Number(value), []]));
+  for (const mark of [FLOAT_64, UINT_64, INT_64])
+    for (const one of longNumbers(stored, mark))
+      sources.get(Number(one.value))?.push(one);
+  for (const { at, value } of floats) {
+    const [source, ...others] = sources.get(Number(value));
+    const other = others.find((one) => one.value !== source?.value);
+    if (other)
+      throw new InvalidArgumentError(`the change would round ${source?.value} and ${other.value} to one number`);
+    if (source)
+      written.set(stored.subarray(source.at, source.at + 9), at);
+  }
+  return written;
+}
+function* longNumbers(packed, mark) {
+  for (let at = packed.indexOf(mark);at >= 0 && at + 8 < packed.length; at = packed.indexOf(mark, at + 1)) {
+    const value = viewOf(packed)[mark === FLOAT_64 ? "getFloat64" : mark === INT_64 ? "getBigInt64" : "getBigUint64"](at + 1);
+    const size = Math.abs(Number(value));
+    if (size >= 2 ** 53 && size <= 2 ** 64)
+      yield { at, value: BigInt(value) };
+  }
+}
+function numbered(json) {
+  const numbers = [];
+  return { tree: JSON.parse(replaceNumbers(json, (number) => String(numbers.push(number) - 1))), numbers };
+}
+function replaceNumbers(json, replace) {
+  let count = 0;
+  return text(json).replace(STRING_OR_NUMBER, (token) => token.startsWith('"') ? token : replace(token, count++));
+}
+function pairNumbers(before, after, old, next, found) {
+  if (typeof old === "number" && typeof next === "number") {
+    if (rounded(before.numbers[old]) === after.numbers[next])
+      found.set(next, before.numbers[old]);
+    return;
+  }
+  const isAlike = Array.isArray(old) ? isDeepStrictEqual2(decoded2(before, old), decoded2(after, next)) : isPlain(old) && isPlain(next);
+  if (!isAlike)
+    return;
+  for (const [name, part] of Object.entries(old))
+    pairNumbers(before, after, part, Reflect.get(next, name), found);
+}
+function decoded2({ numbers }, part) {
+  return JSON.parse(JSON.stringify(part ?? null, (_, one) => typeof one === "number" ? Number(numbers[one]) : one));
+}
+function rounded(number) {
+  return JSON.stringify(Number(number));
+}
+function isRounded(number) {
+  return number.replace(/\D/g, "").length >= LONG_DIGITS && rounded(number) !== number;
+}
+function mayHaveLongNumber(json) {
+  const step = LONG_DIGITS / 2;
+  const isOfNumber = (byte) => byte >= 46 && byte <= 57;
+  for (let at = step;at < json.length; at += step)
+    if (isOfNumber(json[at]) && isOfNumber(json[at - step]))
+      return true;
+  return false;
+}
+var STRING_OR_NUMBER, LONG_DIGITS = 16, LONG_NUMBERS, FLOAT_64 = 203, UINT_64 = 207, INT_64 = 211;
+var init_unseen_parts = __esm(() => {
+  init_bytes();
+  init_errors2();
+  init_lost_values();
+  STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+  LONG_NUMBERS = /-?\d[\d.]{15}[\d.eE+-]*/g;
+});
+
 // src/client/values.ts
+import { isDeepStrictEqual as isDeepStrictEqual3 } from "node:util";
 function storedUse(remedies) {
   const remedy = `. A schema also checks reads, so it must accept its own stored output: ${remedies}, or \`migrate\` older values`;
   return { what: "the stored value", remedy };
@@ -8258,6 +8609,7 @@ class Values {
   #hasTuples;
   #allocates;
   #isSynchronous = null;
+  #defaults = new Map;
   constructor(options) {
     checkOptions("bucket", options);
     const codec = options.codec ?? json();
@@ -8290,7 +8642,44 @@ class Values {
     if (this.#schema === null)
       return this.encodeUnchecked(value);
     const valid = this.#validatedForWrite(this.#schema, value);
-    return valid instanceof Promise ? valid.then((output) => this.encodeUnchecked(output)) : this.encodeUnchecked(valid);
+    return valid instanceof Promise ? valid.then((output) => this.#encodeOutput(value, output)) : this.#encodeOutput(value, valid);
+  }
+  #encodeOutput(given, output) {
+    if (given instanceof Promise && this.#isSynchronous === false)
+      return this.#encodeAwaited(given, output);
+    const encoded = this.encodeUnchecked(output);
+    if (isSameData(given, output, 0, this.#defaults))
+      return encoded;
+    refusePromises(given, output);
+    const again = this.#isSynchronous === true ? attempt(this.#schema, output) : null;
+    if (again !== null && "value" in again && again.issues === undefined && isSameData(again.value, output, 0)) {
+      if (isPlain(given) && isPlain(output) && this.#defaults.size < DEFAULTS_MAX) {
+        for (const name in output)
+          if (!(name in given))
+            this.#defaults.set(name, output[name]);
+      }
+      return encoded;
+    }
+    return this.#ifReadAs(encoded, encoded, READ_BACK);
+  }
+  async#encodeAwaited(given, output) {
+    const content = await given;
+    const verdict = await attempt(this.#schema, content);
+    if (!("value" in verdict) || !isDeepStrictEqual3(verdict.value, output))
+      refusePromises(given, output);
+    return this.#encodeOutput(content, output);
+  }
+  #ifReadAs(stored, expected, use) {
+    const judged = (read) => {
+      if (isDeepStrictEqual3(this.#plain(this.encodeUnchecked(read)), this.#plain(expected)))
+        return stored;
+      throw new SchemaError(`${use.what} is changed by the schema once more${use.remedy}`, []);
+    };
+    const read = outputOf(verdictWithDates(this.#schema, this.#plain(stored)), use);
+    return read instanceof Promise ? read.then(judged) : judged(read);
+  }
+  #plain(encoded) {
+    return this.#codec.decode(this.#allocates ? encoded : encoded.slice());
   }
   encodeUnchecked(value) {
     const encoded = this.#codec.encode(value);
@@ -8302,10 +8691,12 @@ class Values {
   }
   #validatedForWrite(schema, value) {
     const isCopied = this.#isSynchronous !== true;
-    const valid = outputOf(verdictOf(schema, isCopied ? captured(value) : value), WRITTEN);
-    if (value instanceof Promise && !(valid instanceof Promise))
-      throw new InvalidArgumentError("the value to be written is a Promise; await it first");
-    this.#isSynchronous = this.#isSynchronous !== false && !(valid instanceof Promise);
+    const input = isCopied ? captured(value) : value;
+    const valid = outputOf(verdictOf(schema, input), WRITTEN);
+    if (valid instanceof Promise)
+      this.#isSynchronous = false;
+    else if (this.#isSynchronous === null && isDeepStrictEqual3(input, value))
+      this.#isSynchronous = true;
     if (isCopied || !(valid instanceof Promise))
       return valid;
     valid.catch(() => {
@@ -8336,9 +8727,40 @@ class Values {
       throw withKey(cause, key);
     }
   }
+  async decodeOld(bytes, key) {
+    const value = await this.decode(this.#allocates ? bytes : bytes.slice(), key);
+    const isPartial = this.#schema !== null && hasUnseenParts(this.#plain(bytes), value);
+    return { bytes, value, visible: isPartial ? this.encodeUnchecked(value) : null };
+  }
+  async encodeUpdated(given, old) {
+    if (this.#schema === null) {
+      const bytes = this.encodeUnchecked(given);
+      const value = this.codecName === "json" && mayContainDate(bytes) ? this.#plain(bytes) : given;
+      return { bytes: this.withDigitsOf(old?.bytes, bytes), value };
+    }
+    const value = await this.#validatedForWrite(this.#schema, given);
+    let bytes = await this.#encodeOutput(given, value);
+    if (old?.visible)
+      bytes = await this.#withUnseen(this.#plain(old.bytes), old.visible, bytes);
+    return { bytes: this.withDigitsOf(old?.bytes, bytes), value };
+  }
   async encodeMigrated(value) {
-    const schema = this.#schema;
-    return this.encodeUnchecked(schema === null ? value : await outputOf(verdictWithDates(schema, value), WRITTEN));
+    if (this.#schema === null)
+      return this.encodeUnchecked(value);
+    const output = await outputOf(verdictWithDates(this.#schema, value), WRITTEN);
+    const bytes = await this.#encodeOutput(value, output);
+    return hasUnseenParts(value, output) ? this.#withUnseen(value, bytes, bytes) : bytes;
+  }
+  #withUnseen(whole, visible, next) {
+    const merged = withUnseenParts(whole, this.#plain(visible), this.#plain(next));
+    return this.#ifReadAs(this.encodeUnchecked(merged), next, WITH_UNSEEN);
+  }
+  withDigitsOf(old, next) {
+    if (old === undefined)
+      return next;
+    if (this.codecName === "structured")
+      return withIntegersOf(old, next);
+    return this.#codec.decode === decodeJson ? withDigitsOf(old, next) : next;
   }
   decodeSync(owned, key) {
     const value = this.decode(owned, key, true, false);
@@ -8349,6 +8771,42 @@ class Values {
     });
     throw new InvalidArgumentError("the schema validates asynchronously, or it has thrown and then returned a promise; use `get` or `scan`");
   }
+}
+function isSameData(one, other, depth, defaults) {
+  if (typeof one !== "object" || one === null)
+    return one === other && one !== undefined;
+  if (one === other && Object.getPrototypeOf(one) === Uint8Array.prototype)
+    return true;
+  if (typeof other !== "object" || other === null || depth > COMPARED_DEPTH_MAX)
+    return false;
+  if (one instanceof Date)
+    return other instanceof Date && one.getTime() === other.getTime();
+  if (Array.isArray(one)) {
+    if (!Array.isArray(other) || one.length !== other.length)
+      return false;
+    for (let i = 0;i < one.length; i++)
+      if (!isSameData(one[i], other[i], depth + 1))
+        return false;
+    return true;
+  }
+  if (Object.getPrototypeOf(one) !== Object.prototype || Object.getPrototypeOf(other) !== Object.prototype)
+    return false;
+  const fields = one;
+  const others = other;
+  let surplus = 0;
+  for (const name in fields) {
+    if (!isSameData(fields[name], others[name], depth + 1))
+      return false;
+    surplus += 1;
+  }
+  for (const _ in others)
+    surplus -= 1;
+  if (surplus !== 0 && defaults !== undefined) {
+    for (const name in others)
+      if (!(name in fields) && defaults.has(name) && defaults.get(name) === others[name])
+        surplus += 1;
+  }
+  return surplus === 0;
 }
 function withKey(cause, key, reword = (message) => message) {
   const isUsable = cause instanceof Error && Object.isExtensible(cause);
@@ -8373,7 +8831,7 @@ function issueText(issue) {
   const steps = stepsOf(issue);
   return steps.length === 0 ? issue.message : `${steps.join(".")}: ${issue.message}`;
 }
-var ISSUES_SHOWN_MAX = 3, WRITTEN, STORED, STORED_WITH_DATES, FIRST_MESSAGES;
+var ISSUES_SHOWN_MAX = 3, COMPARED_DEPTH_MAX = 64, DEFAULTS_MAX = 64, WRITTEN, READ_BACK, WITH_UNSEEN, STORED, STORED_WITH_DATES, FIRST_MESSAGES;
 var init_values = __esm(() => {
   init_bytes();
   init_shown_bytes();
@@ -8383,9 +8841,19 @@ var init_values = __esm(() => {
   init_errors2();
   init_keys();
   init_known_options();
+  init_lost_values();
   init_result_json();
   init_stored_dates();
+  init_unseen_parts();
   WRITTEN = { what: "the value to be written", remedy: "" };
+  READ_BACK = {
+    what: "the value, as a read would find it,",
+    remedy: ". A schema also checks reads, so it must accept its own stored output: coerce the field, or convert it outside the schema"
+  };
+  WITH_UNSEEN = {
+    what: "the new value, with the stored fields that the schema leaves out,",
+    remedy: "; replace it with put"
+  };
   STORED = storedUse("coerce the field");
   STORED_WITH_DATES = storedUse("coerce the field, use the codec `structured` if it is a Date");
   FIRST_MESSAGES = new WeakMap;
@@ -8394,11 +8862,10 @@ var init_values = __esm(() => {
 // src/client/while-locked.ts
 function whileLocked(database, { bucket, caller }, key, options, work) {
   const isTooLong = (options.timeoutMs ?? 0) > TRANSACTION_MS_MAX;
-  return database.transaction(async (tx) => {
-    caller.openCalls.onWrite(null);
+  return database.transaction((tx) => caller.outerCalls.outside(async () => {
     await tx.lock([key], { bucket });
     return work(tx.bucket(bucket, { codec: bytes }));
-  }, isTooLong ? { ...options, timeoutMs: TRANSACTION_MS_MAX } : options);
+  }), isTooLong ? { ...options, timeoutMs: TRANSACTION_MS_MAX } : options);
 }
 var init_while_locked = __esm(() => {
   init_binary_format();
@@ -8406,26 +8873,15 @@ var init_while_locked = __esm(() => {
 });
 
 // src/client/find/delete-found.ts
-function refuseFilter(argument) {
-  if (argument === undefined || argument === null || typeof argument === "number" || typeof argument === "boolean")
-    return;
-  const isOfCall = (name) => CALL_OPTIONS.some((known) => known === name);
-  if (isReadable(argument) && Object.keys({ ...argument, ...picked(argument, NARROWING_OPTIONS2) }).every(isOfCall))
-    return;
-  throw new InvalidArgumentError("delete takes no filter; write find({ where }).delete(); nothing was deleted");
-}
-async function deleteFound(target, given, fetch) {
+async function deleteFound(target, given, terms, fetch) {
   refuseUnreadable(CALL2, given);
-  const options = { ...given, ...picked(given, NARROWING_OPTIONS2) };
+  const options = checkOptions("find(…).delete", {
+    ...plainOptions(given),
+    ...picked(given, NARROWING_OPTIONS2),
+    ...terms
+  });
   if (options.after === "")
     options.after = null;
-  if (options.offset === null)
-    options.offset = undefined;
-  const others = Object.keys(options).filter((name) => !Object.hasOwn(FIND_OPTIONS, name));
-  const unknown = firstUndefined(given, options, others);
-  if (unknown !== undefined)
-    throw new InvalidArgumentError(`${CALL2} has no option '${unknown}'; nothing was deleted`);
-  refuseUndefined(CALL2, given, options, ["where", "prefix", "offset"]);
   const { calls } = target;
   const { isInTransaction } = calls;
   const keysOnly = isInTransaction || options.keysOnly === true && options.index !== undefined;
@@ -8503,7 +8959,6 @@ var init_delete_found = __esm(() => {
   init_errors();
   init_captured();
   init_codec();
-  init_errors2();
   init_known_options();
   init_narrowing();
   init_stopped_midway();
@@ -8513,16 +8968,36 @@ var init_delete_found = __esm(() => {
   init_stored_page();
   STORED2 = new Values({ codec: bytes });
   CALL_OPTIONS = ["timeoutMs", "signal", "traceparent"];
-  NARROWING_OPTIONS2 = ["where", "prefix", "index", "orderBy", "reverse", "limit", "offset", "after"];
+  NARROWING_OPTIONS2 = [
+    "where",
+    "prefix",
+    "index",
+    "orderBy",
+    "reverse",
+    "limit",
+    "offset",
+    "after"
+  ];
 });
 
 // src/client/find/queries.ts
-async function nearest2(calls, values, field, vector, options) {
+function termsOf(argument) {
+  if (argument === undefined || argument === null || typeof argument === "number" || typeof argument === "boolean")
+    return {};
+  const isFilter = !isReadable(argument) || NARROWING_OPTIONS2.some((name) => hasOption(argument, name));
+  if (isFilter || Object.keys(argument).some((name) => !CALL_OPTIONS.some((known) => known === name)))
+    throw new InvalidArgumentError("count and delete take no filter; write find({ where }).delete(); nothing was changed");
+  return checkOptions("call", argument);
+}
+async function nearest2(calls, values, field, vector, given) {
   calls.requirePresent();
+  refuseStructured(values.codecName);
+  const options = checkOptions("nearest", given);
+  checkConditions(options.where);
   const isList = Array.isArray(vector) ? vector.every((one) => typeof one === "number") : ArrayBuffer.isView(vector);
   if (!isList)
     throw new InvalidArgumentError("a vector is an array of numbers or a Float32Array");
-  const query = { bucket: calls.bucket, ...wireOptions(checkedObject(options)), field: checkedText(field) };
+  const query = { bucket: calls.bucket, ...wireOptions(options), field: checkedText(field) };
   const call = bucketRead(calls.caller, { type: "nearest", ...query, vector: packVector(vector) });
   const neighbours = [];
   for (const hit of (await calls.caller.perform(call, options, ["neighbours"])).hits)
@@ -8540,8 +9015,11 @@ function entryOf(values, entry, options) {
 var BucketQuery;
 var init_queries = __esm(() => {
   init_find_request_format();
+  init_captured();
   init_codec();
   init_errors2();
+  init_known_options();
+  init_narrowing();
   init_ranges();
   init_caller_frames();
   init_retrying_caller();
@@ -8578,20 +9056,19 @@ var init_queries = __esm(() => {
       const origin = callOrigin();
       try {
         const options = this.#checked();
-        const fetch = this.#calls.isInTransaction ? withoutRepeats(this.#fetch) : this.#fetch;
-        for await (const entries of loopPages(fetch, options))
+        for await (const entries of loopPages(withoutRepeats(this.#fetch, this.#calls), options))
           for (const entry of entries)
             yield entryOf(this.#values, entry, options);
       } catch (cause) {
         throw withFrames(cause, origin);
       }
     }
-    async count() {
-      const options = { ...this.#checked(), limit: undefined, offset: undefined, after: undefined };
+    async count(argument) {
+      const options = this.#counted(argument);
       return (await this.#calls.query({ type: "countFound", ...wireOptions(options) }, options, "counted")).count;
     }
-    async countBy(field) {
-      const options = { ...this.#checked(), limit: undefined, offset: undefined, after: undefined };
+    async countBy(field, argument) {
+      const options = this.#counted(argument);
       const query = { type: "countFoundBy", field: checkedText(field), ...wireOptions(options) };
       const counts = new Map;
       for (const { value: json, count } of (await this.#calls.query(query, options, "grouped")).groups) {
@@ -8600,11 +9077,14 @@ var init_queries = __esm(() => {
       }
       return jsonCounts(counts);
     }
-    async delete(unwanted) {
-      refuseFilter(unwanted);
+    async delete(argument) {
+      const terms = termsOf(argument);
       this.#checked();
       const target = { calls: this.#calls, database: this.#database };
-      return this.#calls.wholeWrite(this.#options, (options) => deleteFound(target, options, this.#fetch));
+      return this.#calls.wholeWrite(this.#options, (options) => deleteFound(target, options, terms, this.#fetch));
+    }
+    #counted(argument) {
+      return { ...this.#checked(), ...termsOf(argument), limit: undefined, offset: undefined, after: undefined };
     }
     async#page() {
       const options = this.#checked();
@@ -8619,7 +9099,9 @@ var init_queries = __esm(() => {
     #checked() {
       if (!this.#calls.isInTransaction)
         this.#calls.requirePresent();
-      const options = checkedObject(this.#options);
+      refuseStructured(this.#values.codecName);
+      const options = checkOptions("find", this.#options);
+      checkConditions(options.where);
       return options.after === "" ? { ...options, after: null } : options;
     }
   };
@@ -9017,8 +9499,6 @@ var init_verifier = __esm(() => {
 
 // src/client/integrity/proof-calls.ts
 function wantsVerification({ verify = false, read }) {
-  if (typeof verify !== "boolean")
-    throw new InvalidArgumentError(`verify is true or false, not ${String(verify)}`);
   if (verify && typeof read === "object")
     throw new InvalidArgumentError("a stale read cannot be verified");
   return verify;
@@ -9048,7 +9528,7 @@ async function fetchDocument(calls, key, options, challenge) {
   }
 }
 function fetchVerified(calls, key, options, takesNewOrigin = false) {
-  return calls.whole(options, (options) => verifyInTurn(calls, key, options, takesNewOrigin));
+  return calls.whole(plainOptions(options), (options) => verifyInTurn(calls, key, options, takesNewOrigin));
 }
 async function verifyInTurn(calls, key, options, takesNewOrigin) {
   calls.requirePresent();
@@ -9153,7 +9633,7 @@ function pointOf(time) {
   if (typeof ms !== "number" || !Number.isSafeInteger(Math.floor(ms)) || ms < 0) {
     throw new InvalidArgumentError("a moment is a Date or milliseconds since 1970, or a version");
   }
-  return { kind: "time", value: BigInt(Math.floor(ms)) };
+  return { kind: "time", value: BigInt(Math.floor(checkedInstant(ms))) };
 }
 function timeOfVersion(version) {
   return new Date(Number(version >> 16n));
@@ -9235,8 +9715,8 @@ async function* keyVersions(calls, values, given, options) {
     limit = isLast || entries.length === 0 ? 0 : limit - entries.length;
   }
 }
-async function* differences({ caller, bucket }, values, from, to, options) {
-  checkOptions("changes", options);
+async function* differences({ caller, bucket }, values, from, to, given) {
+  const options = checkOptions("changes", given);
   const [since, until] = [pointOf(from), pointOf(to)];
   const earlier = new PastCalls(caller, bucket, () => since);
   for await (const page of new PastCalls(caller, bucket, () => until).pages({ ...options, keysOnly: false }, since)) {
@@ -9327,6 +9807,8 @@ class BucketSchemas {
     checkOptions("schemas.check", options);
     const { bucket, caller } = this.#calls;
     const { version, schema } = options;
+    if (version !== undefined && schema !== undefined)
+      throw new InvalidArgumentError("schemas.check takes a version or a schema, but not both");
     const wanted = { version: wireVersion(version), json: schema === undefined ? null : textOf2(schema) };
     let cursor = "";
     do {
@@ -9415,13 +9897,11 @@ var init_index_membership = __esm(() => {
 // src/client/schemas/migrate.ts
 async function migrate(stored, values, change, options, target) {
   refuseUnreadable("migrate", options);
-  checkOptions("migrate", options);
+  const { where, prefix, after, onProgress, ...calling } = checkOptions("migrate", options);
   if (typeof change !== "function")
     throw new InvalidArgumentError("migrate needs a function that gives the new value");
-  const { where, prefix, after, onProgress, ...calling } = options;
-  const unset = firstUndefined(options, { where, prefix }, ["where", "prefix"]);
-  if (unset !== undefined)
-    warn(`EnvelopeDB: ${unset} is undefined, so it does not narrow the migration of the bucket "${stored.name}"`);
+  if (where !== undefined)
+    refuseStructured(values.codecName);
   const unique = await uniqueIndexesOf(stored, calling);
   const rewriter = async (source, key, read) => {
     const old = where === undefined ? read : await valueIfMatching(source, key, where, calling);
@@ -9430,8 +9910,7 @@ async function migrate(stored, values, change, options, target) {
     const value = await change(values.decodeUnchecked(old.slice(), key), values.keyOf(key));
     if (value === undefined)
       return null;
-    const written = await values.encodeMigrated(value);
-    const next = values.codecName === "json" ? withDigitsOf(old, written) : written;
+    const next = values.withDigitsOf(old, await values.encodeMigrated(value));
     return equalBytes(next, old) ? null : { old, next };
   };
   const range = { ...calling, ...prefix !== undefined && { prefix }, after: after ?? null };
@@ -9532,63 +10011,75 @@ async function uniqueIndexesOf(bucket, options) {
   try {
     return (await bucket.indexes.list(options)).filter(({ unique, state }) => unique && state !== "failed");
   } catch (cause) {
-    if (cause instanceof InvalidArgumentError || cause instanceof ProtocolError)
+    if (cause instanceof InvalidArgumentError)
       return [];
     throw cause;
   }
 }
-function withDigitsOf(stored, written) {
-  const tokens = text(stored).match(STRING_OR_NUMBER) ?? [];
-  const numbers = [...new Set(tokens)].filter((token) => !token.startsWith('"'));
-  const rounded = (number) => JSON.stringify(Number(number));
-  const isLong = (number) => /(?:\d\.?){16}/.test(number) && rounded(number) !== number;
-  if (!numbers.some(isLong))
-    return written;
-  const sources = new Map;
-  for (const number of numbers)
-    sources.set(rounded(number), [...sources.get(rounded(number)) ?? [], number]);
-  const restored = text(written).replace(STRING_OR_NUMBER, (token) => {
-    const [source = token, ...others] = sources.get(token) ?? [];
-    if (![source, ...others].some(isLong))
-      return token;
-    if (others.length === 0)
-      return source;
-    throw new InvalidArgumentError(`migrate would round ${source} and ${others[0]} to one number`);
-  });
-  return utf8(restored);
-}
-var PAGE_KEYS = 256, MATCHES_MAX = 1e4, CONFLICTS_MAX = 5, STRING_OR_NUMBER;
+var PAGE_KEYS = 256, MATCHES_MAX = 1e4, CONFLICTS_MAX = 5;
 var init_migrate = __esm(() => {
   init_bytes();
   init_errors();
   init_errors2();
   init_found_pages();
   init_index_membership();
+  init_query_json();
   init_known_options();
   init_narrowing();
   init_ranges();
   init_stopped_midway();
   init_while_locked();
   init_values();
-  STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 });
 
 // src/client/schemas/set-path.ts
-async function setPath(calls, key, path, value, options) {
-  checkOptions("key", options);
+async function setPath({ calls, values, database }, given, path, value, options) {
+  const { level, ...calling } = checkOptions("key", options);
   const steps = parsePath(checkedText(path));
   if (steps === null || path === "")
     throw new InvalidArgumentError("invalid path, write it like name, address.city or tags[0]");
+  const key = keyBytes(given);
+  const field = JSON_CODEC.encode(value);
+  if (!values.hasSchema)
+    return setField(calls, key, steps, field, options);
+  return calls.wholeWrite(calling, async (terms) => {
+    if (database !== null)
+      return whileLocked(database, calls, key, terms, async (locked) => locked.setPath(key, path, await validField(values, key, await locked.get(key), steps, field), { level }));
+    const reply = await calls.read({ type: "get", key, versioned: false }, terms, "value", "absent");
+    const valid = await validField(values, key, reply.type === "value" ? reply.value : undefined, steps, field);
+    return setField(calls, key, steps, JSON_CODEC.encode(valid), { ...terms, level });
+  });
+}
+async function setField(calls, key, steps, field, options) {
   const exact = `$${steps.map((step) => `[${JSON.stringify(step)}]`).join("")}`;
-  const call = { type: "call", key: keyBytes(key), name: "json.set" };
   try {
-    const operation = { ...call, arguments: [utf8(exact), JSON_CODEC.encode(value)] };
+    const operation = { type: "call", key, name: "json.set", arguments: [utf8(exact), field] };
     return (await calls.write(operation, options, "done", "absent")).type === "done";
   } catch (cause) {
     if (cause instanceof EnvelopeError && cause.code === "NO_KEY")
       return false;
     throw cause;
   }
+}
+async function validField(values, key, stored, steps, field) {
+  const whole = stored && decodeJson(stored);
+  const parent = steps.slice(0, -1).reduce(partOf, whole);
+  const last = steps.at(-1);
+  if (typeof last === "string" ? !isPlain(parent) : partOf(parent, last) === undefined)
+    return decodeJson(field);
+  Object.defineProperty(parent, last, {
+    value: decodeJson(field),
+    enumerable: true,
+    writable: true,
+    configurable: true
+  });
+  const valid = await values.encodeMigrated(values.decodeUnchecked(JSON_CODEC.encode(whole), key));
+  const output = steps.reduce(partOf, decodeJson(valid));
+  return output === undefined ? decodeJson(field) : output;
+}
+function partOf(value, step) {
+  const isContainer = typeof step === "string" ? isPlain(value) : Array.isArray(value);
+  return isContainer && Object.hasOwn(value, step) ? Reflect.get(value, step) : undefined;
 }
 var JSON_CODEC;
 var init_set_path = __esm(() => {
@@ -9599,25 +10090,28 @@ var init_set_path = __esm(() => {
   init_errors2();
   init_keys();
   init_known_options();
+  init_lost_values();
+  init_while_locked();
   JSON_CODEC = json();
 });
 
 // src/client/update.ts
-async function update(bucket, { calls, values }, given, change, options) {
-  checkOptions("update", options);
+async function updateValue({ calls, values }, given, change, givenOptions) {
+  const options = checkOptions("update", givenOptions);
   if (typeof change !== "function")
     throw new InvalidArgumentError("update needs a function that gives the new value");
   const { caller } = calls;
   if (caller.isClosed)
     throw caller.closedError();
   const key = keyBytes(given);
-  const expiry = wireExpiry(options).kind === "none" ? { keepTtl: true } : {};
-  const { signal, traceparent } = options;
+  const wanted = wireExpiry(options);
+  const expiry = wanted.kind === "none" && options.keepTtl === undefined ? wireExpiry({ keepTtl: true }) : wanted;
+  const { signal, traceparent, level } = options;
   const deadline = caller.deadline(options);
   const left = () => ({ timeoutMs: deadline.remainingMs, traceparent, ...signal && { signal } });
   const lastUpdates = LAST_UPDATES.get(caller) ?? new Map;
   LAST_UPDATES.set(caller, lastUpdates);
-  const name = `${bucket.name}/${key.join()}`;
+  const name = `${calls.bucket}/${key.join()}`;
   const earlier = lastUpdates.get(name);
   let end = () => {
     return;
@@ -9631,16 +10125,18 @@ async function update(bucket, { calls, values }, given, change, options) {
     if (deadline.over !== null)
       throw deadlineError(deadline, false, null);
     for (let attempt = 0;; attempt++) {
-      const seen = await read(calls, values, key, left());
-      const value = await change(seen?.value);
-      if (value === undefined)
-        await refuseIfStoredAsNull(values, value, key);
+      const get = { type: "get", key, versioned: true };
+      const seen = await calls.read(get, { ...left(), read: "linearizable" }, "value", "absent");
+      const old = seen.type === "absent" ? undefined : await values.decodeOld(seen.value, key);
+      const result = await change(old?.value);
+      const { bytes, value } = await values.encodeUpdated(result, old);
+      if (result === undefined && values.codecName === "structured" && values.decodeUnchecked(bytes, key) === null)
+        throw new InvalidArgumentError("the function of update has returned nothing; it must return the new value");
       if (deadline.over !== null)
         throw deadlineError(deadline, false, null);
+      const condition = wireCondition({ ifVersion: seen.type === "absent" ? null : seen.version }, values);
       try {
-        await bucket.put(key, value, { ...options, ...expiry, ...left(), ifVersion: seen?.version ?? null });
-        if (seen?.stripped)
-          warnOfErasure(calls, key, seen.stripped);
+        await calls.write({ type: "put", key, value: bytes, expiry, condition, returnOld: false }, { ...left(), level }, "done");
         return value;
       } catch (cause) {
         if (!(cause instanceof EnvelopeError) || cause.code !== "CONFLICT")
@@ -9657,37 +10153,14 @@ async function update(bucket, { calls, values }, given, change, options) {
       lastUpdates.delete(name);
   }
 }
-async function refuseIfStoredAsNull(values, nothing, key) {
-  if (values.codecName === "structured" && values.decodeUnchecked(await values.encode(nothing), key) === null)
-    throw new InvalidArgumentError("the function of update has returned nothing; it must return the new value");
-}
-async function read(calls, values, key, options) {
-  const operation = { type: "get", key, versioned: true };
-  const reply = await calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
-  if (reply.type === "absent")
-    return;
-  const stored = values.hasSchema ? values.decodeUnchecked(reply.value.slice(), key) : undefined;
-  const value = await values.decode(reply.value, key);
-  return { value, version: reply.version, stripped: strippedField(stored, value) };
-}
-function warnOfErasure({ caller, bucket }, key, path) {
-  const warned = WARNED_BUCKETS.get(caller) ?? new Set;
-  if (warned.has(bucket))
-    return;
-  WARNED_BUCKETS.set(caller, warned.add(bucket));
-  warn(`EnvelopeDB: update has erased the field $${path} of the key ${quotedKey(key)} in the bucket "${bucket}", because the schema leaves it out. To keep the fields that another version of the program writes, use a schema that keeps unknown fields, such as z.looseObject`);
-}
-var PAUSE_DIVISOR = 10, LAST_UPDATES, WARNED_BUCKETS;
+var PAUSE_DIVISOR = 10, LAST_UPDATES;
 var init_update = __esm(() => {
   init_errors();
-  init_shown_bytes();
   init_errors2();
   init_keys();
   init_known_options();
-  init_lost_values();
   init_retry_policy();
   LAST_UPDATES = new WeakMap;
-  WARNED_BUCKETS = new WeakMap;
 });
 
 // src/client/watch-pages.ts
@@ -9847,8 +10320,6 @@ var init_watcher = __esm(() => {
     constructor({ caller, bucket }, values, target, options) {
       checkOptions("watch", options);
       const { since = null, signal = null, timeoutMs } = options;
-      if (since !== null && typeof since !== "string")
-        throw new InvalidArgumentError("since is the token of a watch");
       caller.deadline(options).release();
       const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
       if (isPrefix)
@@ -9990,9 +10461,9 @@ var init_bucket = __esm(() => {
       }
     }
     async getVersioned(key, options = {}) {
-      checkOptions("key", options);
+      const reading = { ...checkOptions("key", options), read: "linearizable" };
       const operation = { type: "get", key: keyBytes(key), versioned: true };
-      const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
+      const reply = await this.calls.read(operation, reading, "value", "absent");
       return reply.type === "absent" ? undefined : this.#versioned(reply, key);
     }
     async getMany(keys, options = {}) {
@@ -10009,9 +10480,9 @@ var init_bucket = __esm(() => {
       return this.#getMany(keys, "key", options, (reply, key) => this.#versioned(reply, key));
     }
     async#getMany(keys, of, options, decode) {
-      checkOptions(of, options);
+      const checked = checkOptions(of, options);
       const isVersioned = of === "key";
-      const chosen = isVersioned ? { ...options, read: "linearizable" } : options;
+      const chosen = isVersioned ? { ...checked, read: "linearizable" } : checked;
       return this.calls.whole(chosen, (options) => readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, options, decode));
     }
     async has(key, options = {}) {
@@ -10020,9 +10491,9 @@ var init_bucket = __esm(() => {
       return (await this.calls.read(operation, options, "metadata", "absent")).type === "metadata";
     }
     async metadata(key, options = {}) {
-      checkOptions("key", options);
+      const reading = { ...checkOptions("key", options), read: "linearizable" };
       const operation = { type: "metadata", key: keyBytes(key), versioned: true };
-      const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
+      const reply = await this.calls.read(operation, reading, "metadata", "absent");
       if (reply.type === "absent")
         return;
       const { valueBytes, version, expiryMs } = reply;
@@ -10051,9 +10522,10 @@ var init_bucket = __esm(() => {
       return this.calls.whole(options, (options) => scanPage(this.pages.bind(this), this.values, options));
     }
     count(options = {}) {
-      return this.calls.whole(options, (options) => countKeys(this.calls, (range) => this.pages(range), options));
+      return this.calls.whole(options, (options) => countKeys(this.calls, options));
     }
-    at(time) {
+    at(time, unwanted) {
+      refuseOptions("at", unwanted, "pass them to its reads, or to db.bucket");
       const point = pointOf(time);
       const calls = new PastCalls(this.calls.caller, this.name, () => point);
       return pastBucket(new TypedBucket(calls, this.values), calls, this.values);
@@ -10098,11 +10570,11 @@ var init_bucket = __esm(() => {
     }
     update(key, change, options = {}) {
       const { calls, values } = this;
-      const run = () => update(this, { calls, values }, key, change, captured(options));
+      const run = () => updateValue({ calls, values }, key, change, captured(options));
       return calls.writing(() => calls.caller.openCalls.run(options, run, "call"));
     }
     setPath(key, path, value, options = {}) {
-      return setPath(this.calls, key, path, value, options);
+      return setPath({ calls: this.calls, values: this.values, database: this.database }, key, path, value, options);
     }
     get schemas() {
       return new BucketSchemas(this.calls, this.values);
@@ -10110,7 +10582,7 @@ var init_bucket = __esm(() => {
     migrate(change, options = {}) {
       const stored = new TypedBucket(this.calls, new Values({ codec: bytes }));
       const target = { calls: this.calls, database: this.database };
-      return this.calls.whole(options, (options) => migrate(stored, this.values, change, options, target));
+      return this.calls.wholeWrite(options, (options) => migrate(stored, this.values, change, options, target));
     }
     async swap(key, value, options = {}) {
       const reply = await this.#put(key, value, options, true, "value", "absent");
@@ -10162,7 +10634,9 @@ var init_bucket = __esm(() => {
       checkOptions("key", options);
       const list = checkedList(args, "args").map(argumentBytes);
       const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list };
-      if (!READING_COMMANDS.has(name.toLowerCase()))
+      if (READING_COMMANDS.has(name.toLowerCase()))
+        this.calls.noteRead();
+      else
         this.calls.noteWrite();
       const types = ["done", "absent", "integer", "value", "list"];
       return jsonItems(callResult(await this.calls.transmit(operation, false, options, types)));
@@ -10185,7 +10659,8 @@ var init_bucket = __esm(() => {
     asStream(key, options) {
       return streamOf(new CollectionCalls(this.calls, this.values, key, options));
     }
-    batch() {
+    batch(unwanted) {
+      refuseOptions("batch", unwanted, "pass them to commit, as in commit({ atomic: true })");
       return new WriteBatch(this.calls, this.values);
     }
     #put(key, value, options, returnOld, ...types) {
@@ -10254,8 +10729,6 @@ class GrowthCalls {
     return JSON.parse(text((await this.#caller.perform(plainCall("read", request), options, ["document"])).json));
   }
   async#complete(order, subject, options) {
-    if (options.onProgress !== undefined && typeof options.onProgress !== "function")
-      throw new InvalidArgumentError("onProgress is a function");
     const ticket = await this.#order(order, options);
     for (let pauseMs = FIRST_POLL_MS;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX2)) {
       const progress = await this.#document({ type: "growthStatus" }, options).catch((cause) => {
@@ -10296,7 +10769,7 @@ function placeOf(to) {
   if (to === "spread" || to === "slots")
     return { to, shard: 0 };
   if (Number.isSafeInteger(to?.shard) && to.shard >= 0)
-    return { to: "shard", shard: to.shard };
+    return { to: "shard", shard: checkOptions("the target of a move", to).shard };
   throw new InvalidArgumentError('a bucket moves to { shard: number }, "spread" or "slots"');
 }
 var FIRST_POLL_MS = 10, POLL_MS_MAX2 = 250;
@@ -10316,7 +10789,7 @@ function warnOfInvalid(channel) {
   const text = `EnvelopeDB skips the messages of the channel ${JSON.stringify(channel)} that do not decode`;
   return (error) => warnOnce("invalid message", `${text}: ${error}; set the option codec or onInvalid`);
 }
-var WINDOW_CREDITS, KEEP_ALIVE_MS2 = 3600000, OUTDATED_PAUSE_MS = 1000, MISSED, ChannelSubscription;
+var WINDOW_CREDITS, KEEP_ALIVE_MS2 = 3600000, MISSED, ChannelSubscription;
 var init_channel_subscription = __esm(() => {
   init_binary_reply_format();
   init_codec();
@@ -10403,7 +10876,6 @@ var init_channel_subscription = __esm(() => {
       };
       const call = {
         kind: "read",
-        passesOldNodes: true,
         byteCount: 0,
         leader: () => avoided === null ? null : caller.nodes.channelTo(null, avoided)?.node ?? null,
         request: () => ({ ...request, credits: this.#room, ...this.#hasBegun && { isReturn: true } }),
@@ -10457,13 +10929,8 @@ var init_channel_subscription = __esm(() => {
         try {
           return await this.#begin(avoided);
         } catch (cause) {
-          if (cause instanceof DeadlineExceededError)
-            continue;
-          if (!(cause instanceof ProtocolError && isOutdated(cause)))
+          if (!(cause instanceof DeadlineExceededError))
             return this.#fail(cause);
-          const pause = this.#caller.deadline({ timeoutMs: OUTDATED_PAUSE_MS, signal: this.#ended.signal });
-          await pause.sleep(OUTDATED_PAUSE_MS);
-          pause.release();
         }
       }
     }
@@ -10544,7 +11011,6 @@ class MessageCalls {
     const payload = valuesOf(options).encodeUnchecked(value);
     const call = {
       kind: "admin",
-      passesOldNodes: true,
       byteCount: channel.length + payload.length,
       leader: () => this.#node,
       request: (deadlineMs) => ({ type: "publish", deadlineMs, bucket, channel, payload }),
@@ -10555,12 +11021,8 @@ class MessageCalls {
     };
     await this.#caller.perform(call, options, ["integer"]);
   }
-  subscribe(name, options = {}) {
-    checkOptions("subscribe", options);
-    for (const callback of ["onMissed", "onInvalid"]) {
-      if (options[callback] !== undefined && typeof options[callback] !== "function")
-        throw new InvalidArgumentError(`${callback} is a function`);
-    }
+  subscribe(name, given = {}) {
+    const options = checkOptions("subscribe", given);
     valuesOf(options);
     this.#caller.deadline(options).release();
     return new ChannelSubscription(this.#caller, checkedText(name), bucketOf(options), { ...options });
@@ -10575,7 +11037,6 @@ function valuesOf({ codec }) {
 var DEFAULT_BUCKET = "0";
 var init_message_calls = __esm(() => {
   init_codec();
-  init_errors2();
   init_known_options();
   init_values();
   init_channel_subscription();
@@ -10599,12 +11060,14 @@ var init_held_snapshot = __esm(() => {
     #taken;
     #open;
     #timer;
+    #isGuarded;
     #closed = null;
     constructor(caller, taken, open) {
       this.version = taken.version;
       this.time = timeOfVersion(taken.version);
       this.#caller = caller;
       this.#taken = taken;
+      this.#isGuarded = caller.outerCalls.isGuarded;
       this.#open = open.add(this);
       this.#timer = setInterval(() => this.#renew(), RENEW_MS);
       this.#timer.unref?.();
@@ -10616,6 +11079,8 @@ var init_held_snapshot = __esm(() => {
     }
     bucket(name, options = {}) {
       const values = new Values(options);
+      if (this.#isGuarded)
+        this.#caller.outerCalls.noteRead(name);
       const calls = new PastCalls(this.#caller, name, () => this.#point());
       return pastBucket(new TypedBucket(calls, values), calls, values);
     }
@@ -10753,10 +11218,6 @@ class QueueCalls {
     await check();
   }
   #explained(cause) {
-    if (!(cause instanceof EnvelopeError))
-      return cause;
-    if (isOutdated(cause) || cause.message.includes('has no bucket setting "queues"'))
-      return errorOf("PROTOCOL", RELEASES_NEEDED, cause.retry, cause);
     if (!(cause instanceof ForbiddenError))
       return cause;
     return new ForbiddenError(`${cause.message} (queue '${this.name}' in the bucket '${this.bucket}')`, cause.retry);
@@ -10765,10 +11226,9 @@ class QueueCalls {
 function wholeNumber(name, value, least, most) {
   if (value === undefined)
     return;
-  if (typeof value === "number" && Number.isInteger(value) && value >= least && value <= most)
+  if (Number.isInteger(value) && value >= least && value <= most)
     return value;
-  const given = typeof value === "string" ? `the string ${JSON.stringify(value)}` : String(value);
-  throw new InvalidArgumentError(`${name} is a whole number from ${least} to ${most}, not ${given}`);
+  throw new InvalidArgumentError(`${name} is a whole number from ${least} to ${most}, not ${value}`);
 }
 function idBytes(id) {
   if (typeof id !== "string")
@@ -10779,10 +11239,9 @@ function idBytes(id) {
     throw new InvalidArgumentError(problem);
   return bytes;
 }
-var DEFAULT_BUCKET2 = "queues", TIMER_MS_MAX2, LEASE_MS_MIN = 10, ATTEMPTS_MAX = 1e6, RELEASES_NEEDED = "job queues need release 0.7.0 or later on every node, and their schedules 0.8.0", CHECKS;
+var DEFAULT_BUCKET2 = "queues", TIMER_MS_MAX2, LEASE_MS_MIN = 10, ATTEMPTS_MAX = 1e6, CHECKS;
 var init_queue_calls = __esm(() => {
   init_bytes();
-  init_errors();
   init_queue_format();
   init_codec();
   init_errors2();
@@ -10798,7 +11257,7 @@ var init_queue_calls = __esm(() => {
 function newJobHead({ id, delayMs, at }) {
   if (at !== undefined && delayMs !== undefined)
     throw new InvalidArgumentError("a job has delayMs or at, not both");
-  const atMs = at === undefined ? null : milliseconds2("at", at instanceof Date ? at.getTime() : at);
+  const atMs = at === undefined ? null : milliseconds2("at", typeof at === "number" ? at : at.getTime());
   lastOrder = Math.max(lastOrder + 1, 1000 * Math.min(Math.floor(Date.now()), ORDER_TIME_MS_MAX));
   processMark ??= Array.from(crypto.getRandomValues(new Uint32Array(2)), (word) => word.toString(36)).join("");
   const name = id === undefined ? `${lastOrder.toString(16).padStart(ORDER_DIGITS, "0")}-${processMark}` : id;
@@ -10813,8 +11272,8 @@ function newJobHead({ id, delayMs, at }) {
   };
 }
 function milliseconds2(name, value) {
-  if (typeof value === "number" && value >= 0 && value <= TIME_MS_MAX)
-    return Math.ceil(value);
+  if (value >= 0 && value <= TIME_MS_MAX)
+    return Math.ceil(name === "at" ? checkedInstant(value) : checkedDuration(value, name));
   const what = name === "at" ? "a date or a number of milliseconds since 1970" : "a number of milliseconds";
   throw new InvalidArgumentError(`${name} is ${what} from 0 to ${TIME_MS_MAX}, not ${String(value)}`);
 }
@@ -10868,6 +11327,7 @@ var init_producer = __esm(() => {
   init_errors();
   init_queue_format();
   init_errors2();
+  init_keys();
   init_queue_calls();
   SHARED_BYTES_MAX = 64 * 1024;
   ORDER_TIME_MS_MAX = 2 ** 42;
@@ -10931,7 +11391,7 @@ class Lease {
     inOwnContext(() => this.#abortion?.abort(reason));
   }
   lostError() {
-    return new LeaseLostError(`the worker no longer holds the job ${JSON.stringify(text(this.taken.id))}`);
+    return new LeaseLostError(`the worker no longer holds the job ${JSON.stringify(keyText(this.taken.id))}`);
   }
   report(outcome, error = null, delayMs = 0) {
     const { id, attempt, attempts, place, value } = this.taken;
@@ -10955,7 +11415,7 @@ class LeasedJob {
   value;
   #lease;
   constructor(lease) {
-    this.id = text(lease.taken.id);
+    this.id = keyText(lease.taken.id);
     this.attempt = lease.taken.attempt;
     this.#lease = lease;
   }
@@ -10981,6 +11441,7 @@ var init_lease = __esm(() => {
   init_bytes();
   init_queue_format();
   init_errors2();
+  init_keys();
   ENCODER4 = new TextEncoder;
   NO_FINISHERS = [];
 });
@@ -10991,8 +11452,6 @@ class WorkerErrors {
   #onError;
   #hasWarnedOfJob = false;
   constructor(calls, onError) {
-    if (onError !== undefined && typeof onError !== "function")
-      throw new InvalidArgumentError("onError is a function");
     this.#calls = calls;
     this.#onError = onError;
   }
@@ -11038,7 +11497,6 @@ function asError(thrown) {
   }
 }
 var init_worker_errors = __esm(() => {
-  init_errors2();
   init_known_options();
   init_lease();
 });
@@ -11309,7 +11767,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 function closeTimeoutOf(options) {
   if (typeof options !== "object" || options === null)
     return;
-  if (Object.getPrototypeOf(options) === Object.prototype)
+  if (Object.getPrototypeOf(options) === Object.prototype || "then" in options)
     checkOptions("worker.close", options);
   if (options.timeoutMs !== undefined)
     refuseEndless("timeoutMs", options.timeoutMs);
@@ -11349,10 +11807,10 @@ var init_queue_worker = __esm(() => {
     #closeTimers = [];
     #failureCount = 0;
     constructor(calls, handler, options) {
-      checkOptions("queue.work", options);
+      const { onError } = checkOptions("queue.work", options);
       if (typeof handler !== "function")
         throw new InvalidArgumentError("the handler of a worker is a function");
-      const errors = new WorkerErrors(calls, options.onError);
+      const errors = new WorkerErrors(calls, onError);
       if (calls.caller.isClosing)
         throw calls.caller.closedError();
       const link = new WorkerLink(calls, (error) => this.#origin.runInAsyncScope(() => errors.tell(error)));
@@ -11512,7 +11970,7 @@ function ruleOf({
   return { everyMs: wholeNumber("everyMs", everyMs, EVERY_MS.min, EVERY_MS.max), cron: "", timeZone: "" };
 }
 function trimmed(option, value) {
-  if (typeof value === "string" && value.length <= TEXT_LENGTH_MAX)
+  if (value.length <= TEXT_LENGTH_MAX)
     return checkedText(value.trim());
   throw new InvalidArgumentError(`${option} is a string of at most ${TEXT_LENGTH_MAX} characters`);
 }
@@ -11528,7 +11986,7 @@ var init_schedule_arguments = __esm(() => {
 // src/client/queues/typed-queue.ts
 var TypedQueue;
 var init_typed_queue = __esm(() => {
-  init_bytes();
+  init_keys();
   init_queue_format();
   init_errors2();
   init_known_options();
@@ -11558,15 +12016,15 @@ var init_typed_queue = __esm(() => {
       const { caller, values } = this.#calls;
       const head = newJobHead(options);
       const encoded = values.encode(value);
-      caller.openCalls.noteWrite(this.#calls.bucket);
+      caller.outerCalls.refuseWrite();
       const isAdded = await (encoded instanceof Promise ? caller.openCalls.run(options, async () => this.#producer.add({ ...head, value: await encoded }, options)) : this.#producer.add({ ...head, value: encoded }, options));
       return isAdded ? head.name : null;
     }
     work(handler, options = {}) {
-      return new QueueWorker(this.#calls, handler, options);
+      return this.#calls.caller.outerCalls.outside(() => new QueueWorker(this.#calls, handler, options));
     }
     async get(id, options = {}) {
-      checkOptions("a call on a queue", options);
+      checkOptions("call", options);
       const [job] = (await this.#read({ type: "findJob", id: idBytes(id) }, options)).jobs;
       return job && this.#infoOf(job);
     }
@@ -11585,7 +12043,7 @@ var init_typed_queue = __esm(() => {
       }
     }
     async counts(options = {}) {
-      checkOptions("a call on a queue", options);
+      checkOptions("call", options);
       const calls = this.#calls;
       const call = calls.call("read", () => ({ type: "countJobs" }));
       const { waiting, delayed, running, failed } = await this.#whole(options, () => calls.perform(call, options, "jobCounts"));
@@ -11598,7 +12056,7 @@ var init_typed_queue = __esm(() => {
       return this.#change(idBytes(id), "remove", options);
     }
     async clear(options = {}) {
-      checkOptions("a call on a queue", options);
+      checkOptions("queue.clear", options);
       await this.#whole(options, async () => {
         let cursor = null;
         do
@@ -11619,13 +12077,13 @@ var init_typed_queue = __esm(() => {
       });
     }
     async unschedule(name, options = {}) {
-      checkOptions("a call on a queue", options);
+      checkOptions("call", options);
       const bytes = scheduleNameBytes(name);
       const call = this.#calls.call("write", (once) => ({ type: "removeSchedule", once, name: bytes }));
       return (await this.#whole(options, () => this.#calls.perform(call, options, "flag"))).value;
     }
     async schedules(options = {}) {
-      checkOptions("a call on a queue", options);
+      checkOptions("call", options);
       return this.#whole(options, async () => {
         const all = [];
         let cursor = null;
@@ -11640,7 +12098,7 @@ var init_typed_queue = __esm(() => {
       });
     }
     async#change(id, change, options) {
-      checkOptions("a call on a queue", options);
+      checkOptions("call", options);
       const call = this.#calls.call("write", (once) => ({ type: "changeJob", once, id, change }));
       return (await this.#whole(options, () => this.#untilNoConflict(call, options, "flag"))).value;
     }
@@ -11663,17 +12121,17 @@ var init_typed_queue = __esm(() => {
     }
     async#infoOf({ id, state, attempt, timeMs, error, value }) {
       return {
-        id: text(id),
+        id: keyText(id),
         state,
         value: await this.#decodeIfValid(value, id),
         attempt,
         time: new Date(timeMs),
-        error: error.length === 0 ? undefined : text(error)
+        error: error.length === 0 ? undefined : keyText(error)
       };
     }
     async#scheduleInfoOf({ name, value, cron, timeZone, everyMs, nextMs }) {
       return {
-        name: text(name),
+        name: keyText(name),
         value: await this.#decodeIfValid(value, name),
         cron: cron || undefined,
         timeZone: timeZone || undefined,
@@ -11727,7 +12185,7 @@ class TransactionAttempt {
     if (this.#isClosed)
       this.#noteLateWrite();
     const result = steps();
-    const ended = result.catch(() => this.#isClosed && this.#noteLateWrite()).then(() => this.#openWrites.delete(ended));
+    const ended = result.catch((cause) => cause instanceof InvalidArgumentError && cause.message === ENDED && this.#noteLateWrite()).then(() => this.#openWrites.delete(ended));
     this.#openWrites.add(ended);
     return result;
   }
@@ -11815,7 +12273,7 @@ class TransactionAttempt {
   }
   inOrder(run) {
     if (this.#isClosed)
-      throw this.failure ?? new InvalidArgumentError("the transaction has ended; await its calls inside its function");
+      throw this.failure ?? new InvalidArgumentError(ENDED);
     this.#open = null;
     const result = this.#last.then(run);
     this.#last = result.catch((cause) => {
@@ -11867,7 +12325,7 @@ function microtasksEnded() {
 function nodeLost(reason) {
   return new UnavailableError(`the transaction has lost its node (${reason}); nothing was done`);
 }
-var STEP_BYTES_MAX, RATE_PAUSE_MS = 50, NOTHING_BEGUN, NEXT_TICK, nextTick = null;
+var STEP_BYTES_MAX, RATE_PAUSE_MS = 50, ENDED = "the transaction has ended; await its calls inside its function", NOTHING_BEGUN, NEXT_TICK, nextTick = null;
 var init_attempt = __esm(() => {
   init_errors();
   init_binary_format();
@@ -11889,7 +12347,7 @@ class AttemptQueue {
     this.#attempt = attempt;
   }
   async add(value, options = {}) {
-    checkOptions("queue.add in a transaction", options);
+    checkOptions("queue.add", options);
     const { values, attempts = 0 } = this.#calls;
     const { transaction } = this.#attempt.head;
     const head = newJobHead(options);
@@ -11903,7 +12361,8 @@ class AttemptQueue {
     const { flags } = await (encoded instanceof Promise ? this.#attempt.writing(() => encoded.then(send)) : send(encoded));
     return flags[0] ? head.name : null;
   }
-  async finish(job) {
+  async finish(job, unwanted) {
+    refuseOptions("finish", unwanted);
     const attempt = this.#attempt;
     const lease = LeasedJob.leaseOf(job);
     if (lease?.queue.name !== this.#calls.name || lease.queue.bucket !== this.#calls.bucket)
@@ -11949,25 +12408,31 @@ class AttemptView {
   attempt;
   #caller;
   #run;
-  #outside;
   #buckets = new Set;
-  constructor(caller, run, attempt, outside) {
+  constructor(caller, run, attempt) {
     this.#caller = caller;
     this.#run = run;
-    this.#outside = outside;
     this.attempt = attempt;
   }
   bucket(bucket, options = {}) {
+    checkOptions(bucket instanceof TypedBucket ? "a handle in a transaction" : "tx.bucket", options);
     const values = bucket instanceof TypedBucket ? TypedBucket.valuesOf(bucket) : new Values(options);
     const name = nameOf(bucket);
     this.#buckets.add(name);
-    this.#outside.noteOpened(name);
     return new AttemptBucket(new AttemptCalls(this.#caller, name, this.#run), values);
   }
   queue(queue, options = {}) {
+    if (queue instanceof TypedQueue)
+      checkOptions("a handle in a transaction", options);
     const calls = TypedQueue.callsOf(queue) ?? new QueueCalls(this.#caller, queue, options);
-    this.#outside.noteOpened(calls.bucket);
     return new AttemptQueue(calls, this.#run);
+  }
+  outside(work) {
+    return this.#caller.outerCalls.outside(async () => {
+      if (typeof work !== "function")
+        throw new InvalidArgumentError("outside takes a function: tx.outside(() => …)");
+      return await work();
+    });
   }
   async lock(keys, options = {}) {
     checkOptions("lock", options);
@@ -12005,8 +12470,7 @@ var init_attempt_view = __esm(() => {
   init_attempt_queue();
   AttemptBucket = class AttemptBucket extends TypedBucket {
     async count(options = {}) {
-      checkOptions("count", options);
-      return countByScan((range) => this.pages(range), options);
+      return countByScan((range) => this.pages(range), checkOptions("count", options));
     }
     async* pages(options) {
       const { attempt } = this.calls;
@@ -12035,10 +12499,13 @@ var init_attempt_view = __esm(() => {
         throw locatedConflict(errorFrom(reply), operation.key, null);
       return expected(reply, types);
     }
-    noteWrite() {
+    guardWrite() {
       this.attempt.noteWrite(this.bucket);
     }
+    noteRead() {}
     transmit(operation, _tellsVersion, options, types) {
+      if (options.level === "all")
+        return Promise.reject(new InvalidArgumentError('a transaction commits at a majority; leave out level: "all"'));
       return this.read(operation, options, ...types);
     }
     async batch(operations, isAtomic) {
@@ -12049,11 +12516,7 @@ var init_attempt_view = __esm(() => {
     async query(fields, _options, type) {
       const { attempt, bucket } = this;
       const request = { ...fields, ...attempt.head, bucket, type: `${fields.type}In` };
-      const nameRefusal = (cause) => {
-        const isUnknown = cause instanceof ProtocolError && cause.message.includes("a request of unknown type");
-        throw isUnknown ? new ConfigError(`${NO_TRANSACTION_QUERIES}; nothing was done`) : cause;
-      };
-      return attempt.inOrder(() => attempt.reply(request, type).catch(nameRefusal));
+      return attempt.inOrder(() => attempt.reply(request, type));
     }
     requirePresent() {
       throw new InvalidArgumentError("a transaction has no nearest, verified reads, proofs or lists of records");
@@ -12132,48 +12595,19 @@ var init_commit = __esm(() => {
   init_attempt();
 });
 
-// src/client/transaction/outside-writes.ts
-class OutsideWrites {
-  #opened = new Set;
-  #written = new Set;
-  #onMistake;
-  constructor(onMistake) {
-    this.#onMistake = onMistake;
-  }
-  noteOpened(bucket) {
-    this.#opened.add(bucket);
-    if (this.#written.has(bucket))
-      this.#onMistake(bucket);
-  }
-  noteWritten(bucket) {
-    this.#written.add(bucket);
-    if (this.#opened.has(bucket))
-      this.#onMistake(bucket);
-  }
-  explained(error) {
-    if (this.#written.size === 0)
-      return error;
-    const message = error.message.replace(NOTHING_DONE, "only the writes of tx were undone, not those through db");
-    return message === error.message ? error : errorOf(error.code, message, error.retry, error.cause);
-  }
-}
-var init_outside_writes = __esm(() => {
-  init_errors2();
-  init_stopped_midway();
-});
-
 // src/client/transaction/transactions.ts
 class Transactions {
   #caller;
   #admission;
-  #warnedBuckets = new Set;
   #lastNumber = 0;
   constructor(caller) {
     this.#caller = caller;
     this.#admission = new CallLimiter({ ...caller.settings, pendingMax: TRANSACTIONS_OF_CONNECTION_MAX });
   }
-  async run(work, options) {
-    checkOptions("call", options);
+  async run(work, given) {
+    const options = checkOptions("call", given);
+    if (this.#caller.outerCalls.isGuarded)
+      throw new InvalidArgumentError("transactions cannot be nested, because the inner one would commit by itself; pass tx to the inner function, or wrap the call in tx.outside(() => …)");
     if (typeof work !== "function")
       throw new InvalidArgumentError("a transaction is a function");
     if (this.#caller.isClosed)
@@ -12194,8 +12628,6 @@ class Transactions {
   }
   async#repeat(work, deadline) {
     const { openCalls } = this.#caller;
-    const outside = new OutsideWrites(this.#warnOfOutsideWrite);
-    openCalls.onWrite((bucket) => outside.noteWritten(bucket));
     const number = ++this.#lastNumber;
     let channel = null;
     let last = null;
@@ -12209,15 +12641,11 @@ class Transactions {
         channel = await this.#caller.channel(null, channel, deadline);
       const attempt = new TransactionAttempt(this.#caller, channel, number, deadline);
       openCalls.onAbandoned(() => attempt.abort(this.#caller.closedError()));
-      const run = () => work(new AttemptView(this.#caller, attempt, ++runs, outside));
-      const ending = await this.#attempt(attempt, call(attempt, run, last !== null), deadline);
+      const run = () => work(new AttemptView(this.#caller, attempt, ++runs));
+      const ending = await this.#attempt(attempt, run, last !== null, deadline);
       channel = attempt.channel;
-      if ("value" in ending && attempt.hasWritten) {
-        openCalls.onWrite(null);
-        for (const bucket of attempt.writtenBuckets)
-          openCalls.noteWrite(bucket);
+      if ("value" in ending && attempt.hasWritten)
         return ending.value;
-      }
       const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && deadline.over === null;
       if (!isContended)
         await deadline.race(attempt.send({ type: "rollback", ...attempt.head }));
@@ -12234,7 +12662,7 @@ class Transactions {
         break;
       }
       if (!isContended && (!OUTAGE.has(failure.code) || failure.retry === "never"))
-        throw outside.explained(failure);
+        throw failure;
       if (failure.code !== "ABORTED" || last === null)
         last = failure;
       if (failure.message.startsWith(STARVED_BY_WRITES))
@@ -12242,20 +12670,18 @@ class Transactions {
       if (!isContended)
         await deadline.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
     }
-    throw outside.explained(tooLate(deadline, starved ?? last));
+    throw tooLate(deadline, starved ?? last);
   }
-  #warnOfOutsideWrite = (bucket) => {
-    if (this.#warnedBuckets.has(bucket))
-      return;
-    this.#warnedBuckets.add(bucket);
-    warn(`EnvelopeDB: a transaction's function writes to the bucket "${bucket}" through db, although tx has opened it. That write is not part of the transaction: each attempt repeats it, and no rollback undoes it. Write through tx`);
-  };
-  async#attempt(attempt, called, deadline) {
-    const ending = await deadline.race(called);
+  async#attempt(attempt, work, isRepeated, deadline) {
+    const { outerCalls } = this.#caller;
+    const outerReads = new Set;
+    const endGuard = () => outerCalls.end(outerReads);
+    const ending = await deadline.race(call(attempt, () => outerCalls.guard(outerReads, work), isRepeated, endGuard));
+    endGuard();
     if (ending === null)
       attempt.failure = tooLate(deadline, null);
     else if ("value" in ending) {
-      attempt.failure ??= attempt.lateWrite;
+      attempt.failure ??= attempt.lateWrite ?? uncheckedRead(outerReads, attempt);
       if (attempt.failure === null && attempt.hasWritten)
         attempt.failure = await this.#caller.openCalls.requesting(commit(this.#caller, attempt, deadline));
     }
@@ -12264,7 +12690,7 @@ class Transactions {
     return attempt.failure === null ? ending : { failure: attempt.failure };
   }
 }
-async function call(attempt, work, isRepeated) {
+async function call(attempt, work, isRepeated, onEnd) {
   let hasThrown = false;
   try {
     if (isRepeated)
@@ -12274,8 +12700,15 @@ async function call(attempt, work, isRepeated) {
     hasThrown = true;
     return { thrown };
   } finally {
+    onEnd();
     await attempt.close(!hasThrown);
   }
+}
+function uncheckedRead(outerReads, { writtenBuckets }) {
+  for (const bucket of outerReads)
+    if (writtenBuckets.has(bucket))
+      return new InvalidArgumentError(`a transaction writes to the bucket "${bucket}", which its function reads through db, so it could undo another write; read through tx.bucket(…), or wrap the read in tx.outside(() => …); nothing was done`);
+  return null;
 }
 function tooLate({ over, signal, timeoutMs }, last) {
   if (over === "abort")
@@ -12296,7 +12729,6 @@ var init_transactions = __esm(() => {
   init_attempt();
   init_attempt_view();
   init_commit();
-  init_outside_writes();
   CONTENTION = new Set(["CONFLICT", "DEADLOCK"]);
   OUTAGE = new Set([
     "UNAVAILABLE",
@@ -12313,40 +12745,38 @@ var exports_channel_database = {};
 __export(exports_channel_database, {
   ChannelDatabase: () => ChannelDatabase
 });
-function differencesOf(found, wanted) {
-  const defaults = { replicas: DEFAULT_REPLICAS, batch: DEFAULT_BATCH };
-  const asked = { consistency: "raft", ...isLedger(found) && { integrity: "none" }, ...wanted };
-  return BUCKET_SETTINGS.flatMap(({ field, name, type }) => {
-    const value = asked[field];
-    if (value === undefined || field === "group" && found.group === undefined)
-      return [];
-    const unset = defaults[field] ?? type.unset;
-    const present = found[field] ?? type.show(unset);
-    const expected = type.show(value === type.unset ? unset : value);
-    const shown = (one) => one === 0 || one === "" ? type.unsetText : type.display(one);
-    return present === expected ? [] : `${name} ${shown(present)}, not ${shown(expected)}`;
-  });
+function withoutPlace(options) {
+  if (!(("width" in options) && ("slots" in options)))
+    return options;
+  const { name: _name, shard: _shard, width: _width, slots: _slots, ...settings } = options;
+  return settings;
+}
+function isKept({ field }, found, wanted) {
+  if (field === "integrity")
+    return found.integrity === wanted.integrity;
+  if (field !== "durability")
+    return Boolean(found[field]);
+  const rank = (durability) => ["sync", "interval", "os"].indexOf(durabilityLevel(durability));
+  return rank(parseDurability(found.durability) ?? SYNC) <= rank(wanted.durability ?? OS_DECIDES);
 }
 function settingsIn(options, rows) {
-  const given = { ...options, durability: options.durability || undefined };
+  const given = {
+    ...options,
+    durability: String(options.durability) === "" ? undefined : options.durability
+  };
+  for (const { name, field, type } of rows) {
+    const value = given[name] ?? given[field];
+    if (type.form === "duration" && typeof value === "number")
+      checkedDuration(value, name);
+  }
   const settings = parseSettings(Object.fromEntries(rows.map(({ name, field }) => [name, given[name] === undefined ? given[field] : given[name]])));
   if (typeof settings === "string")
     throw new InvalidArgumentError(settings);
   return settings;
 }
-function settingRequest(bucket, creates, settings) {
-  const { durability: level, historyMs = null, changesMs = null, ...more } = settings;
-  if (Object.keys(more).length > 0)
-    return { type: "setBucket", bucket, creates, settings: settingTexts(settings) };
-  const durability = level === undefined ? "" : durabilityText(level);
-  if (creates && historyMs === null && changesMs === null)
-    return { type: "createBucket", bucket, durability };
-  return { type: "configureBucket", bucket, durability: creates ? durability : null, historyMs, changesMs };
-}
-var ChannelDatabase, ChannelBuckets;
+var ChannelDatabase, ChannelBuckets, PROMISES;
 var init_channel_database = __esm(() => {
   init_captured();
-  init_bucket_kinds();
   init_bucket_settings();
   init_binary_request_format();
   init_bucket();
@@ -12357,7 +12787,7 @@ var init_channel_database = __esm(() => {
   init_growth_calls();
   init_proof_calls();
   init_key_calls();
-  init_levels();
+  init_keys();
   init_known_options();
   init_message_calls();
   init_held_snapshot();
@@ -12429,7 +12859,8 @@ var init_channel_database = __esm(() => {
     subscribe(channel, options = {}) {
       return this.#messages.subscribe(channel, options);
     }
-    async close() {
+    async close(unwanted) {
+      refuseOptions("close", unwanted);
       this.#caller.closedBy ??= "close";
       this.#caller.openCalls.noteCloser();
       await this.#caller.close(() => Promise.all(Array.from(this.#snapshots, (snapshot) => snapshot.close())));
@@ -12451,48 +12882,40 @@ var init_channel_database = __esm(() => {
       this.#growth = growth;
     }
     async create(name, given = {}) {
-      checkOptions("buckets.create", given);
-      await this.#caller.openCalls.run(given, () => this.#create(name, captured(given)));
+      const options = checkOptions("buckets.create", withoutPlace(plainOptions(given)));
+      await this.#caller.openCalls.run(options, () => this.#create(name, captured(options)));
     }
     async#create(name, given) {
       const settings = settingsIn(given, BUCKET_SETTINGS);
       const needed = settingsWhere(settings, (row, value) => isSet(row, value) || isLimit(row));
       const isPlain = settings.integrity === "none" || settings.placement === "spread";
       try {
-        await this.#set(name, true, isPlain ? settings : needed, given).catch((cause) => {
-          if (!isPlain || !(cause instanceof ProtocolError))
-            throw cause;
-          return this.#set(name, true, needed, given);
-        });
+        await this.#set(name, true, isPlain ? settings : needed, given);
       } catch (cause) {
         if (given.ifAbsent !== true || !(cause instanceof BucketExistsError))
           throw cause;
-        await this.#compare(name, settings, given);
+        await this.#refuseWeaker(name, settings, given);
       }
     }
-    async#compare(name, wanted, options) {
-      const needsIntegrity = supports(wanted, "proofs");
-      const buckets = await this.#list(options).catch((cause) => {
-        if (needsIntegrity)
-          throw cause;
-        warnOnce(`unread ${name}`, `EnvelopeDB could not read the settings of the existing bucket ${name}: ${cause}`);
-        return [];
-      });
-      const found = buckets.find((one) => one.name === name);
-      const integrity = found?.integrity ?? "none";
-      if (needsIntegrity && integrity !== wanted.integrity)
-        throw new BucketExistsError(`the bucket ${name} exists with integrity ${integrity}, not ${wanted.integrity}`);
-      const differences = found === undefined ? "" : differencesOf(found, wanted).join("; ");
-      const text = `EnvelopeDB keeps the existing bucket ${name}, which has ${differences}`;
-      if (differences !== "")
-        warnOnce(text, text);
+    async#refuseWeaker(name, wanted, options) {
+      const asked = BUCKET_SETTINGS.filter((row) => PROMISES.has(row.name) && isSet(row, wanted[row.field] ?? row.type.unset));
+      const found = asked.length === 0 ? undefined : (await this.#list(options)).find((one) => one.name === name);
+      const lacking = found && asked.find((row) => !isKept(row, found, wanted));
+      if (lacking === undefined)
+        return;
+      const advice = lacking.isChangeable ? "call db.buckets.alter first" : "copy its keys into a new bucket, or leave the option out";
+      throw new BucketExistsError(`the bucket ${name} exists without the ${lacking.name} that this call asks for; ${advice}`);
     }
     async alter(name, given) {
-      checkOptions("buckets.alter", given);
-      await this.#set(name, false, settingsIn(given, CHANGEABLE_SETTINGS), given);
+      await this.#set(name, false, settingsIn(checkOptions("buckets.alter", given), CHANGEABLE_SETTINGS), given);
     }
     async#set(name, creates, settings, options) {
-      const request = settingRequest(checkedText(name), creates, settings);
+      const request = {
+        type: "setBucket",
+        bucket: checkedText(name),
+        creates,
+        settings: settingTexts(settings)
+      };
       await this.#caller.perform(plainCall("admin", request), options, ["done"]);
     }
     async drop(name, options = {}) {
@@ -12500,6 +12923,7 @@ var init_channel_database = __esm(() => {
       await this.#caller.perform(plainCall("admin", dropRequest(checkedText(name), options)), options, ["done"]);
     }
     async empty(name, options = {}) {
+      checkOptions("buckets.empty", options);
       await ask(this.#caller, "admin", { type: "emptyBucket", bucket: checkedText(name) }, options, "done");
     }
     move(name, to, options = {}) {
@@ -12514,7 +12938,7 @@ var init_channel_database = __esm(() => {
     }
     async#list(options) {
       const call = plainCall("read", { type: "listBuckets" });
-      const { buckets, layouts = [] } = await this.#caller.perform(call, options, ["buckets"]);
+      const { buckets, layouts } = await this.#caller.perform(call, options, ["buckets"]);
       return buckets.map(({ name, durability, historyMs = 0, changesMs = 0, more = [], shard }, index) => {
         const known = more.map((pair) => parseSettings(Object.fromEntries([pair]))).filter((one) => typeof one !== "string");
         const settings = settingsWhere(Object.assign({ historyMs, changesMs }, ...known), isSet);
@@ -12528,6 +12952,7 @@ var init_channel_database = __esm(() => {
       return buckets[0]?.keyCount ?? 0;
     }
   };
+  PROMISES = new Set(["durability", "defaultTtl", "history", "changes", "integrity"]);
 });
 
 // src/client.ts
@@ -12556,8 +12981,7 @@ function optionsOfUrl(url, more) {
   const [, secure, login, hosts = "", path = "/", query = ""] = match;
   if (path !== "/")
     throw invalid("has no path; choose the bucket with db.bucket(name)");
-  const given = Object.fromEntries(Object.entries(more).filter(([, value]) => value !== undefined));
-  const options = { nodes: hosts.split(",").map(addressOf), ...loginOf(login), ...queryOptions(query), ...given };
+  const options = { nodes: hosts.split(",").map(addressOf), ...loginOf(login), ...queryOptions(query), ...more };
   return secure === "" ? options : { ...options, tls: more.tls ?? {} };
 }
 function addressOf(host, place) {
@@ -12569,13 +12993,13 @@ function addressOf(host, place) {
 function loginOf(login) {
   if (login === undefined)
     return {};
-  const [user = "", ...rest] = login.split(":").map(decoded2);
+  const [user = "", ...rest] = login.split(":").map(decoded);
   const password = rest.join(":");
   if (rest.length === 0)
     return { user };
   return user === "token" ? { token: password } : { user: user || "default", password };
 }
-function decoded2(text) {
+function decoded(text) {
   try {
     return decodeURIComponent(text);
   } catch (cause) {
@@ -12607,19 +13031,16 @@ init_known_options();
 init_settings();
 async function connect(target, more) {
   const isUrl = typeof target === "string" || target instanceof URL;
-  if (isUrl && more !== undefined)
-    checkOptions("connect", more);
-  const options = isUrl ? optionsOfUrl(String(target), more ?? {}) : mergedOptions(target, more);
+  const options = isUrl ? optionsOfUrl(String(target), mergedOptions({}, more)) : mergedOptions(target, more);
   checkOptions("connect", options);
-  if (options.tls !== undefined)
-    checkOptions("tls", options.tls);
+  checkedDuration(options.sessionTtlMs ?? 0, "sessionTtlMs");
   for (const node of checkedList(options.nodes, "nodes")) {
     if (/@|:\/\//.test(node))
       throw new InvalidArgumentError("nodes are host:port; pass a URL as connect(url)");
     if (!isAddress(node))
       throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
-  const settings = settingsOf(options);
+  const settings = settingsOf(options.tls ? { ...options, tls: checkOptions("tls", options.tls) } : options);
   const [{ openSocketChannel }, { RetryingCaller }, { ChannelDatabase }] = await Promise.all([
     Promise.resolve().then(() => (init_open_socket(), exports_open_socket)),
     Promise.resolve().then(() => (init_retrying_caller(), exports_retrying_caller)),

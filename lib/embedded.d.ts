@@ -1,5 +1,5 @@
-import { ConnectOptions, Bucket, Key, ScanOptions, Entry, KeyEntry, Database, BucketOptions } from './client.js';
-export { AbortedError, AlterOptions, AppendOnlyError, BadCredentialsError, Batch, BucketCollections, BucketExistsError, BucketInfo, BucketIntegrity, BucketMoves, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseGrowth, DatabaseIntegrity, DatabaseMessages, DatabaseQueues, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Destination, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, DuplicateError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, ForbiddenError, ForeignDirectoryError, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, HistoryGoneError, IndexInfo, IndexOptions, IndexReport, Indexes, InvalidArgumentError, IoError, Job, JobAdds, JobCounts, JobInfo, JobListOptions, JobOptions, JobState, JobWorker, JsonSchema, KeyOptions, KeyVersion, LeaseLostError, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, MemberExistsError, MemberInfo, MemberSet, Message, Metadata, MigrateOptions, Migration, MigrationProgress, MissingFileError, MoveProgress, MoveTarget, NearestOptions, Neighbour, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, Operators, OverflowError, OverloadedError, Page, PageOptions, PastBucket, PastTime, PermanentJobError, PlanOptions, ProtocolError, PublishOptions, PutOptions, Query, Queue, QueueOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, ScheduleInfo, ScheduleOptions, SchemaCheckOptions, SchemaError, SchemaIssue, SchemaVersion, SchemaViolation, SchemaViolationError, Schemas, ScoreRange, ScoredMember, SessionGoneError, ShuttingDownError, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, SubscribeOptions, Subscription, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionQueue, TransactionQueues, TransactionScanOptions, TrustOptions, Tuple, TuplePart, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, WorkOptions, WorkerCloseOptions, Written, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text } from './client.js';
+import { ConnectOptions, Bucket, KeyFor, ScanOptions, Entry, KeyEntry, Database, NameIfJsonChanges, PlainJson, BucketOptions, AsJson, JsonInput, SchemaInput } from './client.js';
+export { AbortedError, AlterOptions, AppendOnlyError, BadCredentialsError, Batch, BatchError, BucketCollections, BucketExistsError, BucketInfo, BucketIntegrity, BucketMoves, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseGrowth, DatabaseIntegrity, DatabaseMessages, DatabaseQueues, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Destination, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, DuplicateError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, ForbiddenError, ForeignDirectoryError, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, HistoryGoneError, IndexInfo, IndexOptions, IndexReport, Indexes, InvalidArgumentError, IoError, Job, JobAdds, JobCounts, JobInfo, JobListOptions, JobOptions, JobState, JobWorker, JsonSchema, Key, KeyOptions, KeyVersion, LeaseLostError, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, MemberExistsError, MemberInfo, MemberSet, Message, Metadata, MigrateOptions, Migration, MigrationProgress, MissingFileError, MoveProgress, MoveTarget, NearestOptions, Neighbour, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, Operators, OverflowError, OverloadedError, Page, PageOptions, PastBucket, PastTime, PermanentJobError, PlanOptions, PrefixFor, ProtocolError, PublishOptions, PutOptions, Query, Queue, QueueOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, ScheduleInfo, ScheduleOptions, SchemaCheckOptions, SchemaError, SchemaIssue, SchemaVersion, SchemaViolation, SchemaViolationError, Schemas, ScoreRange, ScoredMember, SessionGoneError, ShuttingDownError, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, SubscribeOptions, Subscription, TlsOptions, TooLargeError, Transaction, TransactionBucket, TransactionQueue, TransactionQueues, TransactionScanOptions, TrustOptions, Tuple, TuplePart, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, VectorField, VerifyOptions, Version, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, WorkOptions, WorkerCloseOptions, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text } from './client.js';
 export { Head, Proof, ProofError, Trust, VerifiedHead } from './proof.js';
 
 /**
@@ -239,22 +239,22 @@ interface ServeOptions {
 
 /** The interface of an embedded database, which extends that of the client (client/database.ts). Types only. */
 
-type SyncScanOptions = Omit<ScanOptions, "level" | "partition" | "signal" | "timeoutMs" | "versions">;
+type SyncScanOptions<K = string> = Omit<ScanOptions<K>, "level" | "partition" | "signal" | "timeoutMs" | "versions">;
 /**
  * A bucket with synchronous reads. They see every acknowledged write, and throw the errors with which `get` and `scan`
  * reject. They throw INVALID_ARGUMENT if the database has `workers`, if the bucket's schema validates
  * asynchronously, or if it is a quorum bucket.
  */
-interface EmbeddedBucket<T, K = string> extends Bucket<T, K> {
-    getSync(key: Key): T | undefined;
+interface EmbeddedBucket<T, K = string, In = T> extends Bucket<T, K, In> {
+    getSync(key: KeyFor<K>): T | undefined;
     /** Reads a page at a time, like `scan`. An unfinished iterator holds no resources in the database. */
-    scanSync(options: SyncScanOptions & {
+    scanSync(options: SyncScanOptions<K> & {
         readonly keysOnly: false;
     }): IterableIterator<Entry<T, K>>;
-    scanSync(options: SyncScanOptions & {
+    scanSync(options: SyncScanOptions<K> & {
         readonly keysOnly: boolean;
     }): IterableIterator<KeyEntry<K>>;
-    scanSync(options?: SyncScanOptions): IterableIterator<Entry<T, K>>;
+    scanSync(options?: SyncScanOptions<K>): IterableIterator<Entry<T, K>>;
 }
 /** The addresses of a served database; `http` is null if there is no such port. */
 interface ServedAddresses {
@@ -286,7 +286,8 @@ interface BackupInfo {
     readonly storedBytes: number;
 }
 interface EmbeddedDatabase extends Database {
-    bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): EmbeddedBucket<T, K>;
+    bucket<T, K = string>(name: NameIfJsonChanges<T>, options?: PlainJson<BucketOptions<T, K>>): EmbeddedBucket<AsJson<T>, K, JsonInput<T>>;
+    bucket<T = unknown, K = string, Input = unknown>(name: string, options?: BucketOptions<T, K, Input>): EmbeddedBucket<T, K, SchemaInput<T, Input>>;
     /**
      * Opens ports for Redis clients, for `connect` in other processes, and for HTTP, until `close`. It can be called
      * once. Rejects with CONFIG if an address is in use, or if other machines can reach it while there are no users.
@@ -372,5 +373,5 @@ declare function open(options: DatabaseOptions): Promise<EmbeddedDatabase>;
  */
 declare function salvage(oldPath: string, newPath: string, options?: SalvageOptions): Promise<SalvageSummary>;
 
-export { Bucket, BucketOptions, ConnectOptions, Database, Entry, Key, KeyEntry, ScanOptions, open, salvage };
+export { AsJson, Bucket, BucketOptions, ConnectOptions, Database, Entry, JsonInput, KeyEntry, KeyFor, NameIfJsonChanges, PlainJson, ScanOptions, SchemaInput, open, salvage };
 export type { BackupInfo, BackupOptions, DatabaseOptions, EmbeddedBucket, EmbeddedDatabase, Logger, OpenOptions, SalvageFinding, SalvageKind, SalvageOptions, SalvageSummary, ServeOptions, ServedAddresses, SyncScanOptions };
