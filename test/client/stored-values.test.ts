@@ -269,6 +269,31 @@ describe.each([
     expect(await bucket.ttl("a")).toBeGreaterThan(0);
   });
 
+  test("increment validates the sum, also beside other increments and in a transaction", async () => {
+    const [plain, stock] = await handles({ schema: z.int().min(0) });
+    expect(await stock.increment("a", 5n, { ttlMs: 3_600_000 })).toBe(5n);
+    const sales = await Promise.all(Array.from({ length: 8 }, () => failure(() => stock.increment("a", -1))));
+    expect(sales.filter(Boolean)).toEqual(Array(3).fill(expect.any(SchemaError)));
+    const refusal = await db.transaction((tx) => failure(() => tx.bucket(stock).increment("a", -1)));
+    expect([refusal, await stock.get("a"), (await stock.ttl("a")) > 0]).toEqual([expect.any(SchemaError), 0, true]);
+    await plain.put("b", "text");
+    await expect(stock.increment("b")).rejects.toMatchObject({ code: "NOT_AN_INTEGER" });
+  });
+
+  test("a wrapped number is judged like a plain one", async () => {
+    const [plain] = await handles();
+    await expect(plain.put("a", { n: Object(Number.NaN) })).rejects.toThrow("NaN");
+  });
+
+  test("append validates the whole text", async () => {
+    const [, notes] = await handles({ codec: text, schema: z.string().max(3) });
+    expect([await notes.append("a", "ab"), await notes.append("a", "c")]).toEqual([2, 3]);
+    expect([await failure(() => notes.append("a", "d")), await notes.get("a")]).toEqual([
+      expect.any(SchemaError),
+      "abc",
+    ]);
+  });
+
   test("setPath with a schema refuses what it refuses without one", async () => {
     const [plain, typed] = await handles({ schema: z.object({ tags: z.array(z.string()) }) });
     await typed.put("a", { tags: ["x"] });
