@@ -4,7 +4,7 @@ import type { SavedBucket } from "../../tools/backup/saved-buckets.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { DEFAULT_REPLICAS } from "../../core/levels.ts";
 import { UNCONFIRMED_RISK } from "../../core/reports/quorum-report.ts";
-import { outcomeOf, withRetries } from "../../env/retries.ts";
+import { withRetries } from "../../env/retries.ts";
 import { unconfirmedDrops } from "../../tools/diagnostics/quorum-findings.ts";
 import { type RingView, ringOf } from "../../core/reports/ring-view.ts";
 import { type Figures, shardRows } from "../../core/reports/shard-rows.ts";
@@ -18,7 +18,6 @@ import type { Run } from "./run.ts";
 export function checkMembers(run: Run, buckets: readonly SavedBucket[], needsAll: boolean): Promise<void> {
   return withRetries(run.task, async () => {
     const figures = await figuresOf(run);
-    if (figures === null) return;
     const orphan = shardRows(figures).find(({ leader }) => leader === null);
     if (orphan !== undefined && !buckets.every(({ profile }) => isQuorum(profile)))
       throw refusal(`shard ${orphan.shard} has no leader`);
@@ -42,8 +41,7 @@ export async function unconfirmedNotes(
   buckets: readonly SavedBucket[],
   needsAll: boolean,
 ): Promise<string[]> {
-  const figures = await figuresOf(run);
-  const notes = [...(figures === null ? [] : unconfirmedDrops(figures))].flatMap(([node, dropped]) => {
+  const notes = [...unconfirmedDrops(await figuresOf(run))].flatMap(([node, dropped]) => {
     const names = buckets.map(({ name }) => name).filter((name) => dropped.has(name));
     return names.length === 0
       ? []
@@ -61,10 +59,8 @@ function canLoad({ hosts, placements }: RingView, absent: readonly string[], { p
   return owners.every((places) => 2 * absentAmong(places) < Math.min(replicas, hosts.length));
 }
 
-/** Null from a server without reports. */
-async function figuresOf({ link }: Run): Promise<Figures | null> {
-  const reply = await outcomeOf(link.command("REPORT", "FIGURES"), ["IO"]);
-  return reply instanceof EnvelopeError ? null : JSON.parse(replyText(reply)!);
+async function figuresOf({ link }: Run): Promise<Figures> {
+  return JSON.parse(replyText(await link.command("REPORT", "FIGURES"))!);
 }
 
 function refusal(reason: string): EnvelopeError {

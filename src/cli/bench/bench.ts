@@ -98,10 +98,7 @@ async function createScratch(
   const settings = level === undefined ? ["PLACEMENT", "spread"] : ["CONSISTENCY", "quorum"];
   using client = await RespClient.connect({ targets, replyTimeoutMs: BUCKET_MS_MAX });
   const created = await withRetries({ giveUpAfterMs: STUCK_MS_MAX, signal, onRetry: printWarning }, async () => {
-    let reply = await client.command("BUCKET", "CREATE", name, ...settings);
-    // A server without placements refuses the option, and spreads every bucket.
-    if (level === undefined && reply.kind === "error" && reply.message.includes("syntax"))
-      reply = await client.command("BUCKET", "CREATE", name);
+    const reply = await client.command("BUCKET", "CREATE", name, ...settings);
     if (mayPass(reply)) throwIfError("CREATE", reply);
     return reply;
   });
