@@ -51,19 +51,19 @@ export function lockFile(
 
 /**
  * Whether a process of this machine, in any container, has the file open for writing; `fd` is open for reading only.
- * The kernel grants a read lease (fcntl(2), F_SETLEASE) only if no process has. Null if the kernel gives no answer.
+ * The kernel grants a read lease (fcntl(2), F_SETLEASE) only if no process has. False if the kernel gives no answer.
  * Linux only.
  */
-export function isOpenForWriting(fd: number): boolean | null {
+export function isOpenForWriting(fd: number): boolean {
   library ??= openLibrary();
-  if (library === null || process.platform !== "linux") return null;
+  if (library === null || process.platform !== "linux") return false;
   // A process that opens the file for writing now breaks the lease, and the kernel sends this process a signal.
-  if (library.fcntl(fd, F_SETSIG, HARMLESS_SIGNAL) !== 0) return null;
+  if (library.fcntl(fd, F_SETSIG, HARMLESS_SIGNAL) !== 0) return false;
   if (library.fcntl(fd, F_SETLEASE, F_READ_LEASE) === 0) {
     library.fcntl(fd, F_SETLEASE, F_NO_LEASE);
     return false;
   }
-  return library.errno() === WOULD_BLOCK ? true : null;
+  return library.errno() === WOULD_BLOCK;
 }
 
 function openLibrary(): Library | null {
