@@ -71,11 +71,7 @@ export function parseKeepFor(text: string): KeepFor {
   );
 }
 
+/** A day that the earlier month lacks becomes its last day. */
 function monthsBefore(nowMs: number, months: number): number {
-  const date = new Date(nowMs);
-  const day = date.getUTCDate();
-  date.setUTCMonth(date.getUTCMonth() - months);
-  // A shorter month has overflowed into the next one. Day 0 is its last day.
-  if (date.getUTCDate() !== day) date.setUTCDate(0);
-  return date.getTime();
+  return Temporal.Instant.fromEpochMilliseconds(nowMs).toZonedDateTimeISO("UTC").subtract({ months }).epochMilliseconds;
 }

@@ -7,7 +7,7 @@
  *
  * Main thread only.
  */
-import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
+import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { plainBytes } from "../../core/bytes/bytes.ts";
 import { type LongValues, lengthOf, type Splice, spliced } from "../http/calls/long-values.ts";
 
@@ -43,12 +43,8 @@ function splicedFields(encoded: Uint8Array, splices: readonly Splice[], start: n
     const inside = splices.filter((splice) => splice.start >= lengthStart && splice.start < fieldEnd);
     if (inside.length === 0) continue;
     const inner = splicedFields(encoded, inside, fieldEnd - length, fieldEnd);
-    pieces.push(encoded.subarray(from, lengthStart), varint(lengthOf(inner)), ...inner);
+    pieces.push(encoded.subarray(from, lengthStart), new BinaryWriter().uint32(lengthOf(inner)).finish(), ...inner);
     from = fieldEnd;
   }
   return [...pieces, encoded.subarray(from, end)];
-}
-
-function varint(value: number): Uint8Array {
-  return value < 0x80 ? Uint8Array.of(value) : Uint8Array.of(value | 0x80, ...varint(value >>> 7));
 }

@@ -1,6 +1,7 @@
 /** Recognizes a source of keys by its address, or by the files in its directory. */
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
+import querystring from "node:querystring";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { type InputFile, openInput } from "../input-file.ts";
 import type { ImportInput } from "../options.ts";
@@ -82,13 +83,9 @@ function openServer(text: string, options: SourceOptions): Promise<KeySource> {
     host,
     isTls: scheme.isTls,
     path,
-    user: percentDecoded(url.username),
-    password: percentDecoded(url.password) || (process.env["ENVELOPEDB_SOURCE_PASSWORD"] ?? ""),
+    // Unlike decodeURIComponent, this keeps a percent sign that begins no escape.
+    user: querystring.unescape(url.username),
+    password: querystring.unescape(url.password) || (process.env["ENVELOPEDB_SOURCE_PASSWORD"] ?? ""),
   };
   return scheme.open(address, options);
-}
-
-/** A percent sign that begins no escape stays. */
-function percentDecoded(text: string): string {
-  return text.replace(/(%[0-9a-f]{2})+/gi, (run) => Buffer.from(run.replaceAll("%", ""), "hex").toString());
 }
