@@ -212,6 +212,8 @@ function ruin(result) {
 
 async function checkReads(given) {
   for (const [name, read] of Object.entries(READS)) {
+    // Queries refuse this codec.
+    if (given.options.codec.name === "structured" && /^(find|nearest)\b/.test(name)) continue;
     try {
       const results = [await read(given)];
       const wanted = structuredClone(results[0]);

@@ -1,5 +1,6 @@
 /** Indexes follow every kind of write on a node with four shards, and unique ones refuse every kind of duplicate. */
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
+import { decodeIdentity } from "../../src/cluster/members/identity-format.ts";
 import { DuplicateError, open } from "../../src/embedded.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
@@ -112,6 +113,9 @@ longTest("verify compares the tables of a stopped database, which keep no entry 
     await bucket.indexes.drop("gone");
     const ports = await database.serve({ client: "127.0.0.1:0" });
     await until(async () => (await figure(ports, "index_builds_unfinished")) === 0);
+    // A new node logs its number of replicas after a second. That entry must not follow the flush.
+    const identity = `${directory.path}/node.meta`;
+    await until(async () => decodeIdentity(await Bun.file(identity).bytes(), identity).members.replicationFactor);
     using peer = new RespPeer(Number(ports.client.split(":")[1]));
     expect(await peer.ask("FLUSH", "MERGE")).toBe("OK");
   }
