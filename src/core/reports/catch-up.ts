@@ -11,7 +11,7 @@ import { type NodeFigures, storesOf } from "./node-figures.ts";
 import { hintTotals } from "./quorum-report.ts";
 import { showCount } from "../text/quantities.ts";
 import { ringOf } from "./ring-view.ts";
-import { type Figures, figuresOf, laggingIn, type ShardRow, shardRows, viewsOf } from "./shard-rows.ts";
+import { type Figures, figuresOf, laggingIn, refusalOf, type ShardRow, shardRows, viewsOf } from "./shard-rows.ts";
 
 /** The pause between two reports. */
 export const CATCH_UP_POLL_MS = 250;
@@ -68,10 +68,12 @@ export class CatchUp {
   }
 }
 
-function* absences({ nodes }: Figures): Iterable<string> {
-  for (const { name, report, problem } of nodes) {
+function* absences(figures: Figures): Iterable<string> {
+  for (const { name, report, problem } of figures.nodes) {
     if (report === null) {
-      yield problem === "outdated" ? `${name} is starting.` : silence(name);
+      const refusal = refusalOf(figures, name);
+      if (refusal !== undefined) yield `${refusal}.`;
+      else yield problem === "outdated" ? `${name} is starting.` : silence(name);
       continue;
     }
     const unfit = unfitDisk(report);

@@ -41,6 +41,11 @@ export function viewsOf({ nodes }: Figures, member: string): readonly PeerFigure
   return nodes.flatMap(({ report }) => report?.peers.find(({ name }) => name === member) ?? []);
 }
 
+/** Why another node has refused a member for its release. */
+export function refusalOf(figures: Figures, member: string): string | undefined {
+  return viewsOf(figures, member).find(({ refusal }) => refusal !== undefined)?.refusal;
+}
+
 /** The members that are behind. The node that was asked may be cut off from a leader, so every view counts. */
 export function laggingIn({ nodes }: Figures): NonNullable<NodeFigures["lagging"]> {
   const views = Map.groupBy(
