@@ -474,7 +474,9 @@ function checkForJson(value) {
   if (loss === null)
     return;
   const isKept = findLoss(value, STRUCTURED_ENCODING) === null;
-  throw new InvalidArgumentError(`JSON would lose ${loss}${isKept ? "; the codec `structured` keeps more" : ""}`);
+  const other = isKept ? ", or use the codec `structured`, which keeps more but has no queries" : "";
+  const advice = isThenable(value) ? "" : `; convert that part${other}`;
+  throw new InvalidArgumentError(`JSON would lose ${loss}${advice}`);
 }
 function checkForStructured(value) {
   const loss = findLoss(value, STRUCTURED_ENCODING);
@@ -620,8 +622,10 @@ var init_lost_values = __esm(() => {
       return ArrayBuffer.isView(value) || value instanceof ArrayBuffer ? "bytes" : refusalOfCode(value);
     },
     partsOf: (value) => {
-      if (isDate(value) || WRAPPERS.some((wrapper) => value instanceof wrapper))
+      if (isDate(value))
         return NO_PARTS;
+      if (WRAPPERS.some((wrapper) => value instanceof wrapper))
+        return [value.valueOf()];
       if (!hasToJson(value))
         return null;
       const written = value.toJSON("");
@@ -691,7 +695,7 @@ function encodeJson(value) {
   checkForJson(value);
   const written = toJson(value);
   if (written === undefined)
-    throw new InvalidArgumentError(`JSON has no ${typeof value}`);
+    throw new InvalidArgumentError(`JSON has no ${typeof value}; is a variable or a return missing?`);
   return utf8(written);
 }
 function toJson(value) {
@@ -934,7 +938,7 @@ var init_note_format = __esm(() => {
 
 // src/proofs/trust-file.ts
 function readTrust(given) {
-  const text = given instanceof Uint8Array ? new TextDecoder().decode(given) : given;
+  const text = given instanceof Uint8Array ? decoded(given) : given;
   const trust = typeof text === "string" ? parsed(text) : text;
   check(trust?.version === 1, "it is no document of version 1");
   const { cluster, number, threshold, keys } = trust;
@@ -946,11 +950,16 @@ function readTrust(given) {
     parseKey(key);
   return { version: 1, cluster, number, threshold, keys: [...keys] };
 }
+function decoded(bytes) {
+  if (bytes[0] !== 255 && bytes[0] !== 254)
+    return new TextDecoder().decode(bytes);
+  return new TextDecoder(bytes[0] === 255 ? "utf-16le" : "utf-16be").decode(bytes);
+}
 function parsed(text) {
   try {
     return JSON.parse(text.trim());
   } catch (cause) {
-    throw new ProofError("it is not JSON in UTF-8", { cause });
+    throw new ProofError("it is not JSON", { cause });
   }
 }
 var init_trust_file = __esm(() => {
@@ -8564,13 +8573,13 @@ function pairNumbers(before, after, old, next, found) {
       found.set(next, before.numbers[old]);
     return;
   }
-  const isAlike = Array.isArray(old) ? isDeepStrictEqual2(decoded2(before, old), decoded2(after, next)) : isPlain(old) && isPlain(next);
+  const isAlike = Array.isArray(old) ? isDeepStrictEqual2(decoded3(before, old), decoded3(after, next)) : isPlain(old) && isPlain(next);
   if (!isAlike)
     return;
   for (const [name, part] of Object.entries(old))
     pairNumbers(before, after, part, Reflect.get(next, name), found);
 }
-function decoded2({ numbers }, part) {
+function decoded3({ numbers }, part) {
   return JSON.parse(JSON.stringify(part ?? null, (_, one) => typeof one === "number" ? Number(numbers[one]) : one));
 }
 function rounded(number) {
@@ -9845,6 +9854,21 @@ var init_bucket_schemas = __esm(() => {
   init_retrying_caller();
 });
 
+// src/client/schemas/checked-change.ts
+function changeInTransaction({ calls, database, stored }, key, given, change) {
+  return calls.wholeWrite(given, (options) => {
+    const { level: _level, ttlMs: _ttlMs, expiresAt: _expiresAt, ...calling } = options;
+    const work = async (bucket) => change(bucket, await bucket.get(key), options);
+    return database === null ? work(stored) : whileLocked(database, calls, key, calling, work);
+  });
+}
+function validated(values, key, next) {
+  return values.encodeMigrated(values.decodeUnchecked(next, key));
+}
+var init_checked_change = __esm(() => {
+  init_while_locked();
+});
+
 // src/core/text/json-path.ts
 function parsePath(path) {
   const body = path === "$" || path === "." ? "" : path.replace(/^\$(?=[.[])\.?/, "");
@@ -10033,8 +10057,9 @@ var init_migrate = __esm(() => {
 });
 
 // src/client/schemas/set-path.ts
-async function setPath({ calls, values, database }, given, path, value, options) {
-  const { level, ...calling } = checkOptions("key", options);
+async function setPath(bucket, given, path, value, options) {
+  const { calls, values } = bucket;
+  const checked = checkOptions("key", options);
   const steps = parsePath(checkedText(path));
   if (steps === null || path === "")
     throw new InvalidArgumentError("invalid path, write it like name, address.city or tags[0]");
@@ -10042,13 +10067,7 @@ async function setPath({ calls, values, database }, given, path, value, options)
   const field = JSON_CODEC.encode(value);
   if (!values.hasSchema)
     return setField(calls, key, steps, field, options);
-  return calls.wholeWrite(calling, async (terms) => {
-    if (database !== null)
-      return whileLocked(database, calls, key, terms, async (locked) => locked.setPath(key, path, await validField(values, key, await locked.get(key), steps, field), { level }));
-    const reply = await calls.read({ type: "get", key, versioned: false }, terms, "value", "absent");
-    const valid = await validField(values, key, reply.type === "value" ? reply.value : undefined, steps, field);
-    return setField(calls, key, steps, JSON_CODEC.encode(valid), { ...terms, level });
-  });
+  return changeInTransaction(bucket, key, checked, async (stored, old, own) => stored.setPath(key, path, await validField(values, key, old, steps, field), own));
 }
 async function setField(calls, key, steps, field, options) {
   const exact = `$${steps.map((step) => `[${JSON.stringify(step)}]`).join("")}`;
@@ -10073,7 +10092,7 @@ async function validField(values, key, stored, steps, field) {
     writable: true,
     configurable: true
   });
-  const valid = await values.encodeMigrated(values.decodeUnchecked(JSON_CODEC.encode(whole), key));
+  const valid = await validated(values, key, JSON_CODEC.encode(whole));
   const output = steps.reduce(partOf, decodeJson(valid));
   return output === undefined ? decodeJson(field) : output;
 }
@@ -10091,7 +10110,7 @@ var init_set_path = __esm(() => {
   init_keys();
   init_known_options();
   init_lost_values();
-  init_while_locked();
+  init_checked_change();
   JSON_CODEC = json();
 });
 
@@ -10403,6 +10422,7 @@ var init_watcher = __esm(() => {
 var TypedBucket;
 var init_bucket = __esm(() => {
   init_captured();
+  init_bytes();
   init_batch();
   init_caller_frames();
   init_codec();
@@ -10423,6 +10443,7 @@ var init_bucket = __esm(() => {
   init_reading_commands();
   init_scan();
   init_bucket_schemas();
+  init_checked_change();
   init_migrate();
   init_set_path();
   init_update();
@@ -10574,15 +10595,18 @@ var init_bucket = __esm(() => {
       return calls.writing(() => calls.caller.openCalls.run(options, run, "call"));
     }
     setPath(key, path, value, options = {}) {
-      return setPath({ calls: this.calls, values: this.values, database: this.database }, key, path, value, options);
+      return setPath(this.#changed, key, path, value, options);
     }
     get schemas() {
       return new BucketSchemas(this.calls, this.values);
     }
     migrate(change, options = {}) {
-      const stored = new TypedBucket(this.calls, new Values({ codec: bytes }));
-      const target = { calls: this.calls, database: this.database };
-      return this.calls.wholeWrite(options, (options) => migrate(stored, this.values, change, options, target));
+      const target = this.#changed;
+      return this.calls.wholeWrite(options, (options) => migrate(target.stored, this.values, change, options, target));
+    }
+    get #changed() {
+      const { calls, values, database } = this;
+      return { calls, values, database, stored: new TypedBucket(calls, new Values({ codec: bytes })) };
     }
     async swap(key, value, options = {}) {
       const reply = await this.#put(key, value, options, true, "value", "absent");
@@ -10612,14 +10636,27 @@ var init_bucket = __esm(() => {
       return await this.calls.wholeWrite(options, (options) => clearKeys((range) => this.pages(range), this, options));
     }
     async append(key, piece, options = {}) {
-      checkOptions("key", options);
+      const checked = checkOptions("key", options);
       const value = pieceBytes(piece);
-      return Number((await this.calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
+      const operation = { type: "append", key: keyBytes(key), value };
+      if (!this.values.hasSchema)
+        return Number((await this.calls.write(operation, options, "integer")).value);
+      return changeInTransaction(this.#changed, operation.key, checked, async (stored, old, own) => {
+        await validated(this.values, operation.key, concatBytes([old ?? EMPTY_BYTES, value]));
+        return stored.append(operation.key, value, own);
+      });
     }
     async increment(key, by = 1, options = {}) {
-      checkOptions("increment", options);
-      const { value } = await this.calls.write(wireIncrement(key, by, options), options, "integer");
-      return sumLike(by, value);
+      const checked = checkOptions("increment", options);
+      const operation = wireIncrement(key, by, options);
+      if (!this.values.hasSchema)
+        return sumLike(by, (await this.calls.write(operation, options, "integer")).value);
+      return changeInTransaction(this.#changed, operation.key, checked, async (stored, old, own) => {
+        const digits = old === undefined ? "0" : text(old);
+        if (/^-?\d{1,19}$/.test(digits))
+          await validated(this.values, operation.key, utf8(`${BigInt(digits) + operation.by}`));
+        return sumLike(by, await stored.increment(operation.key, operation.by, own));
+      });
     }
     async expire(key, when, options = {}) {
       checkOptions("key", options);
@@ -12707,7 +12744,7 @@ async function call(attempt, work, isRepeated, onEnd) {
 function uncheckedRead(outerReads, { writtenBuckets }) {
   for (const bucket of outerReads)
     if (writtenBuckets.has(bucket))
-      return new InvalidArgumentError(`a transaction writes to the bucket "${bucket}", which its function reads through db, so it could undo another write; read through tx.bucket(…), or wrap the read in tx.outside(() => …); nothing was done`);
+      return new InvalidArgumentError(`a transaction writes to the bucket "${bucket}", which its function reads through db, so it could undo another write; read through tx.bucket(…), or wrap the read or its whole loop in tx.outside(() => …); nothing was done`);
   return null;
 }
 function tooLate({ over, signal, timeoutMs }, last) {
@@ -12993,13 +13030,13 @@ function addressOf(host, place) {
 function loginOf(login) {
   if (login === undefined)
     return {};
-  const [user = "", ...rest] = login.split(":").map(decoded);
+  const [user = "", ...rest] = login.split(":").map(decoded2);
   const password = rest.join(":");
   if (rest.length === 0)
     return { user };
   return user === "token" ? { token: password } : { user: user || "default", password };
 }
-function decoded(text) {
+function decoded2(text) {
   try {
     return decodeURIComponent(text);
   } catch (cause) {

@@ -4,7 +4,7 @@ import { ProofError, type Trust } from "./proof.ts";
 
 /** Throws ProofError with the reason. */
 export function readTrust(given: Trust | string | Uint8Array): Trust {
-  const text = given instanceof Uint8Array ? new TextDecoder().decode(given) : given;
+  const text = given instanceof Uint8Array ? decoded(given) : given;
   const trust: Trust | null = typeof text === "string" ? parsed(text) : text;
   check(trust?.version === 1, "it is no document of version 1");
   const { cluster, number, threshold, keys } = trust;
@@ -16,11 +16,17 @@ export function readTrust(given: Trust | string | Uint8Array): Trust {
   return { version: 1, cluster, number, threshold, keys: [...keys] };
 }
 
+/** Windows PowerShell saves redirected output as UTF-16. */
+function decoded(bytes: Uint8Array): string {
+  if (bytes[0] !== 0xff && bytes[0] !== 0xfe) return new TextDecoder().decode(bytes);
+  return new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-16be").decode(bytes);
+}
+
 function parsed(text: string): Trust | null {
   try {
     // `trim` also removes a byte order mark.
     return JSON.parse(text.trim());
   } catch (cause) {
-    throw new ProofError("it is not JSON in UTF-8", { cause });
+    throw new ProofError("it is not JSON", { cause });
   }
 }
