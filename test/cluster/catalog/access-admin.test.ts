@@ -32,7 +32,7 @@ test("a refresh reads every page of every kind", () => {
   };
   const catalog = new AccessCatalog();
   const results: string[] = [];
-  runCatching(new AccessAdmin(catalog, leader, { isAgreed: () => true }).refresh(), (error) =>
+  runCatching(new AccessAdmin(catalog, leader).refresh(), (error) =>
     results.push(error?.code ?? "ok"),
   );
   for (let i = 0; i < 20; i++) answers.shift()?.();
