@@ -1717,6 +1717,10 @@ var init_narrowing = __esm(() => {
 });
 
 // src/client/known-options.ts
+function shared(name) {
+  const problem = (value) => levelProblem({ [name]: value });
+  return { text: `a ${name}`, fits: (value) => problem(value) === null, problem };
+}
 function either(...types) {
   const fits = (value) => {
     for (let i = 0;i < types.length; i++)
@@ -1749,7 +1753,7 @@ function checkOptions(of, given) {
     } else if (type === undefined)
       throw unknownOption(of, name);
     else if (!type.fits(value))
-      throw refusal(`${name} is ${type.text}, not ${kindOf(value, type)}`);
+      throw type.problem ? new InvalidArgumentError(type.problem(value)) : refusal(`${name} is ${type.text}, not ${kindOf(value, type)}`);
   }
   return options;
 }
@@ -1869,7 +1873,7 @@ var init_known_options = __esm(() => {
   CURSOR = either(TEXT, NULL);
   BUCKET = either(TEXT, OBJECT);
   PEM = either(TEXT, BYTES2, ARRAY);
-  LEVEL2 = { text: "one, quorum or all", fits: (level) => levelProblem({ level }) === null };
+  LEVEL2 = shared("level");
   READ_MODE = {
     text: "linearizable, lease, follower or { stale: ms }",
     fits: (mode) => mode === "linearizable" || mode === "lease" || mode === "follower" || hasOnly(mode, "stale")
@@ -1887,7 +1891,7 @@ var init_known_options = __esm(() => {
   READ = { ...ON_KEY, read: READ_MODE };
   BOUNDS = { prefix: KEY, start: KEY, end: KEY };
   RANGE = { ...BOUNDS, reverse: FLAG, limit: NUMBER };
-  SCAN = { ...ON_KEY, ...RANGE, keysOnly: FLAG, partition: NUMBER };
+  SCAN = { ...ON_KEY, ...RANGE, keysOnly: FLAG, partition: shared("partition") };
   COUNT = { ...ON_KEY, ...BOUNDS };
   FILTER = { ...CALL, where: OBJECT, prefix: KEY, index: TEXT, keysOnly: FLAG };
   FIND = {
