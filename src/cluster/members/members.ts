@@ -24,6 +24,7 @@ import {
   MEMBER_PREFIX,
   type MemberList,
   type MemberRecord,
+  ORIGIN_KEY,
   PLACEMENT_KEY,
   type StoredPlacement,
 } from "../../record/system/member-format.ts";
@@ -53,6 +54,7 @@ export class Members {
   #census: Census | null = null;
   #placement: StoredPlacement | null = null;
   #shards: AddedShards | null = null;
+  #origin: string | null = null;
   /** Addresses that members report and the catalog does not have yet. */
   readonly #announced = new Map<number, string>();
   #former: readonly FormerAddress[];
@@ -170,13 +172,14 @@ export class Members {
   learn(changes: readonly SystemChange[], isWhole: boolean): void {
     if (isWhole) {
       this.#applied.clear();
-      this.#census = this.#placement = this.#shards = null;
+      this.#census = this.#placement = this.#shards = this.#origin = null;
     }
     for (const { key, value } of changes) {
       const name = text(key);
       if (name === CENSUS_KEY && value !== null) this.#census = decodeCensus(value);
       if (name === PLACEMENT_KEY && value !== null) this.#placement = decodePlacement(value);
       if (name === SHARDS_KEY && value !== null) this.#shards = decodeAddedShards(value);
+      if (name === ORIGIN_KEY && value !== null) this.#origin = text(value);
       if (!name.startsWith(MEMBER_PREFIX)) continue;
       if (value === null) this.#applied.delete(name.slice(MEMBER_PREFIX.length));
       else this.#applied.set(name.slice(MEMBER_PREFIX.length), decodeMemberRecord(value));
@@ -189,6 +192,7 @@ export class Members {
       members,
       ...(this.#placement && { placement: this.#placement }),
       ...(this.#shards && { shards: this.#shards }),
+      ...(this.#origin && { origin: this.#origin }),
     });
   }
 

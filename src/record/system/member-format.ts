@@ -4,18 +4,19 @@
  *
  *   record   MessagePack map: id, name, incarnation, peerAddress, rack, state (1 member, 2 leaving), forced
  *   list     MessagePack map: version, nextId, members (records by ascending id), and if they were set
- *            replicationFactor, placement and shards (added-shards-format.ts)
+ *            replicationFactor, placement, shards (added-shards-format.ts) and origin
  *   census   12 or 16 bytes, under `members` in the catalog: u32 version, u32 nextId, u32 members that are not leaving,
  *            u32 replicationFactor: absent if it was never set
  *   placement  MessagePack map, under `placement` in the catalog: replicas (for each shard, ids), absent (ids). The
  *            command that changes it adds the version of the list that it expects
+ *   origin   text, under `origin` in the catalog
  *
  * An id is never given to another node, not even after its member has left: votes and stamps contain it for ever. Two
  * lists differ only by committed changes, so the one with the higher version is the newer.
  */
 import { encode } from "@msgpack/msgpack";
 import { isAddress } from "../../core/address.ts";
-import { utf8, viewOf } from "../../core/bytes/bytes.ts";
+import { text, utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { type NodeId, SHARDS_MAX } from "../../core/ids.ts";
 import { decodePack } from "../decode-pack.ts";
@@ -50,6 +51,8 @@ export interface MemberList {
   readonly placement?: StoredPlacement;
   /** Absent until shards have been added. */
   readonly shards?: AddedShards;
+  /** The incarnation from which the database's id is derived. Until a member leaves, it is that of the first one. */
+  readonly origin?: string;
 }
 
 /** The placement from which the next one is derived (cluster/members/placement.ts). Its members may have left. */
@@ -88,13 +91,20 @@ export interface Admission {
 const RETIREMENT = mapOf({ id: whole(), forced: anyBoolean });
 export type Retirement = Shaped<typeof RETIREMENT>;
 
+export interface Departure {
+  readonly id: number;
+  readonly origin: string;
+}
+
 export const MEMBER_PREFIX = "member/";
 export const CENSUS_KEY = "members";
 export const PLACEMENT_KEY = "placement";
+export const ORIGIN_KEY = "origin";
 /** With this key, the command setReplication does not change a number that the census has already. */
 export const IF_UNSET = utf8("if-unset");
 export const NODE_ID_MAX = 0xffff;
 const MEMBERS_MAX = 1000;
+const ID_BYTES = 4;
 const CENSUS_BYTES = 12;
 /** Length with the replication factor. */
 const LONG_CENSUS_BYTES = 16;
@@ -123,7 +133,7 @@ const RECORD = mapOf({
 });
 const LIST = mapOf(
   { version: whole(), nextId: whole(), members: arrayOf(memberRecordOf, MEMBERS_MAX) },
-  { replicationFactor, placement: PLACEMENT, shards: addedShardsOf },
+  { replicationFactor, placement: PLACEMENT, shards: addedShardsOf, origin: when(isIncarnation) },
 );
 
 export function encodeMemberRecord(record: MemberRecord): Uint8Array {
@@ -189,6 +199,19 @@ export function decodeRetirement(bytes: Uint8Array): Retirement {
   return RETIREMENT(decodeMap(bytes)) ?? refuse("a retirement without its fields");
 }
 
+/** The value of forgetMember: u32 id, then the origin as text. The catalog keeps the first origin that is not empty. */
+export function encodeDeparture({ id, origin }: Departure): Uint8Array {
+  const bytes = Uint8Array.of(0, 0, 0, 0, ...utf8(origin));
+  viewOf(bytes).setUint32(0, id, true);
+  return bytes;
+}
+
+/** A value of a wrong length names no member. */
+export function decodeDeparture(bytes: Uint8Array): Departure {
+  if (bytes.length < ID_BYTES || bytes.length > ID_BYTES + INCARNATION_LENGTH_MAX) return { id: 0, origin: "" };
+  return { id: viewOf(bytes).getUint32(0, true), origin: text(bytes.subarray(ID_BYTES)) };
+}
+
 export function encodePlacement({ replicas, absent }: StoredPlacement): Uint8Array {
   return encode({ replicas, absent });
 }
@@ -208,13 +231,15 @@ export function decodePlacementChange(bytes: Uint8Array): PlacementChange {
 }
 
 /** The list as a value inside another map. */
-export function memberListMap({ version, nextId, members, replicationFactor, placement, shards }: MemberList): unknown {
+export function memberListMap(given: MemberList): unknown {
+  const { version, nextId, members, replicationFactor, placement, shards, origin } = given;
   const list = { version, nextId, members: [...members].sort((a, b) => a.id - b.id).map(recordMap) };
   return {
     ...list,
     ...(replicationFactor && { replicationFactor }),
     ...(placement && { placement }),
     ...(shards && { shards }),
+    ...(origin && { origin }),
   };
 }
 

@@ -156,6 +156,11 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
 
   // ── for the connection ──
 
+  override endInput(): void {
+    this.session.transactions.stop();
+    super.endInput();
+  }
+
   override finish(): void {
     if (!this.isGone) this.session.scans.stop();
     this.session.watches.stop();

@@ -6,6 +6,7 @@
  *                                        of a shard
  *   placement        StoredPlacement     the members of each shard
  *   shards           AddedShards         the shards that were added, and since when they are usable
+ *   origin           text                the incarnation from which the database's id is derived
  *
  * Every change counts the version up by one, so two lists of the same version are the same. An id is given once. A name
  * may be reused after its member is forgotten, so commands that retire or forget a member contain its id. Every command
@@ -19,6 +20,7 @@ import {
   CENSUS_KEY,
   decodeAdmission,
   decodeCensus,
+  decodeDeparture,
   decodeMemberList,
   decodeMemberRecord,
   decodePlacementChange,
@@ -32,6 +34,7 @@ import {
   MEMBER_PREFIX,
   type MemberRecord,
   NODE_ID_MAX,
+  ORIGIN_KEY,
   PLACEMENT_KEY,
 } from "../../record/system/member-format.ts";
 import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
@@ -55,6 +58,7 @@ const CENSUS = utf8(CENSUS_KEY);
 const RECORD_BYTES_MAX = 1024;
 const WRITES_MAX = 2;
 const SHARDS = utf8(SHARDS_KEY);
+const ORIGIN = utf8(ORIGIN_KEY);
 const OTHER_MEMBERS = errorResult("CONFLICT", "the members have changed meanwhile");
 const OTHER_COUNT = errorResult("INVALID_ARGUMENT", "the change does not continue the shards that are logged");
 const NOT_FOUNDED = errorResult("UNAVAILABLE", "the first members are not entered yet; it is safe to retry");
@@ -119,11 +123,12 @@ export function applyForgetMember(context: CommandContext): Result | null {
     const name = text(command.key());
     const known = recordOf(context, name);
     const census = censusOf(context);
-    const isNamed = command.valueEnd - command.valueStart === 4;
-    const id = isNamed ? viewOf(command.value()).getUint32(0, true) : 0;
+    const { id, origin } = decodeDeparture(command.value());
     if (census === null || known === null || known.id !== id) return noMember(name);
     if (known.state !== "leaving") return errorResult("INVALID_ARGUMENT", `${name} is not leaving`);
-    if (!context.hasRoom(RECORD_BYTES_MAX, WRITES_MAX)) return null;
+    const isFirstOrigin = origin !== "" && context.systemValue(ORIGIN) === null;
+    if (!context.hasRoom(RECORD_BYTES_MAX, WRITES_MAX + Number(isFirstOrigin))) return null;
+    if (isFirstOrigin) context.setSystem(ORIGIN, utf8(origin));
     context.setSystem(recordKey(name), null);
     context.setSystem(CENSUS, encodeCensus({ ...census, version: census.version + 1 }));
     return OK;

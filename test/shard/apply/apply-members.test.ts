@@ -10,6 +10,7 @@ import {
   decodePlacement,
   encodeAdmission,
   encodePlacementChange,
+  encodeDeparture,
   encodeMemberList,
   encodeRetirement,
   type MemberRecord,
@@ -141,6 +142,18 @@ test("what cannot be read, or names nobody, changes nothing", () => {
   for (const wrong of bad) expect(said(harness.run(wrong)[0])).toBe("INVALID_ARGUMENT");
   expect(said(harness.run(system(CommandType.forgetMember, "n1", utf8("x")))[0])).toBe("NO_MEMBER");
   expect(catalogOf(harness).census.version).toBe(1);
+});
+
+test("the catalog keeps the origin of the first departure that names one", () => {
+  using harness = new ShardHarness();
+  harness.run(founding("n1", "n2", "n3", "n4"));
+  for (const [at, origin] of ["", "aa", "bb"].entries()) {
+    const [name, id] = [`n${at + 1}`, at + 1];
+    harness.run(retire(name, id));
+    expect(said(harness.run(system(CommandType.forgetMember, name, encodeDeparture({ id, origin })))[0])).toBe("ok");
+  }
+  const changes = harness.ofType("applied").flatMap((reply) => reply.system);
+  expect(changes.filter(({ key }) => text(key) === "origin").map(({ value }) => text(value!))).toEqual(["aa"]);
 });
 
 test("members outlive a restart", () => {
