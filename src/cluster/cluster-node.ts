@@ -125,7 +125,7 @@ export class ClusterNode implements NodeParts {
         this.subsystems.connected(peer);
         this.turns.wake();
       },
-      onJoin: (body, say, isNamed) => this.membership.joins.asked(body, say, isNamed),
+      onJoin: (...request) => this.membership.joins.asked(...request),
       onLost: (peer) => {
         if (this.turns.isStopped) return;
         log.info("peer lost", { peer: this.members.nameOf(peer) });

@@ -93,6 +93,13 @@ export class EnvelopeError extends Error {
   }
 }
 
+/** A setting that did not work this time, for a cause that may pass. A supervisor should start the program again. */
+export class TemporaryConfigError extends EnvelopeError {
+  constructor(message: string) {
+    super("CONFIG", message);
+  }
+}
+
 /** Whether a call failed for lack of disk space. It may be repeated once there is some. */
 export function isDiskFull(failure: unknown): failure is EnvelopeError {
   return failure instanceof EnvelopeError && failure.code === "DISKFULL";

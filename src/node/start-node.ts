@@ -3,6 +3,8 @@
  * then opens the ports for clients (node-ports.ts). Main thread.
  */
 import type { Identity } from "../cluster/members/identity.ts";
+import { isLoopback } from "../core/address.ts";
+import { EnvelopeError } from "../core/errors.ts";
 import { type NodeSettings, settingsForShards } from "./config.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import type { Environment } from "../env/environment.ts";
@@ -56,6 +58,7 @@ export async function startNode(
   outside: Environment,
   { prepare, group, stop }: StartOptions = {},
 ): Promise<RunningNode> {
+  refuseOpenPeerPort(given);
   const logs = new NodeLogs(outside.log, given);
   const environment = { ...outside, log: logs.of("node") };
   const opened = openNetworks(given, { ...outside, log: logs.of("access") }, descriptorsMax());
@@ -113,6 +116,15 @@ export async function startNode(
       await core.stop(() => ports.end());
     },
   };
+}
+
+/** The peer port takes no login, so only certificates keep others out. */
+function refuseOpenPeerPort({ peer, tlsPeer, insecurePeers, insecureOpen }: NodeSettings): void {
+  if (isLoopback(peer) || tlsPeer !== "off" || insecurePeers || insecureOpen) return;
+  const why = `the peer address ${peer} is open to other machines, and users do not protect it`;
+  const withTls = 'set tlsPeer = "on" on all nodes, with the files of `envelopedb certs`';
+  const without = "set insecurePeers = true (ENVELOPEDB_INSECURE_PEERS=true)";
+  throw new EnvelopeError("CONFIG", `${why}: ${withTls}; or, in a trusted network, ${without}`);
 }
 
 /** The setting `join` does not move a member to another cluster. A node that has joined may keep the setting. */

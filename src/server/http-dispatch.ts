@@ -76,7 +76,12 @@ export class Dispatch {
     const node = this.#node;
     exchange.checkLength(bodyBytesMax(node.port.settings));
     const { route, params } = this.#routes.find(method, target);
-    const purpose = { name: `http ${method} ${route.path}`, access: route.access, isApi: isApiPath(route.path) };
+    const purpose = {
+      name: `http ${method} ${route.path}`,
+      access: route.access,
+      isApi: isApiPath(route.path),
+      namesBuckets: route.path === "/metrics",
+    };
     const caller = await this.#gate.admit(exchange, purpose);
     const query = queryOf(route, target.query);
     const body = await bodyOf(route, exchange);

@@ -1,7 +1,17 @@
 /** The files of deploy/: a tool of its kind accepts each, and their settings, probes and metrics exist. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { itemsOf } from "../../src/core/settings/setting-types.ts";
-import { existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { validate } from "dockerfile-utils";
@@ -10,6 +20,7 @@ import { resolveSettings, settingDocs } from "../../src/node/config.ts";
 import { queueFamilies } from "../../src/modules/queues/ports/metrics.ts";
 import { metricsOf } from "../../src/server/monitor/metrics.ts";
 import { ROOT, textOf } from "../docs/pages.ts";
+import { PROGRAM } from "../program.ts";
 import { type ServedNode, serveNode } from "../server/monitor/served-node.ts";
 
 const TOOL_MS_MAX = 60_000;
@@ -48,7 +59,9 @@ function written(name: string, text: string): string {
 /** The settings of a container of the image. */
 function settingsWith(variables: Record<string, string>) {
   const ofImage = [...dockerfile.matchAll(/^ENV (\w+)=(.*)/gm)].map(([, name, value]) => [name, value]);
-  const environment = { ...Object.fromEntries(ofImage), ...variables };
+  // Compose replaces a variable that is not set by its default.
+  const given = Object.entries(variables).map(([name, value]) => [name, value.replace(/^\$\{\w+:-(.*)\}$/, "$1")]);
+  const environment = Object.fromEntries([...ofImage, ...given]);
   const known = settingDocs().map(({ variable }) => variable);
   expect(Object.keys(environment).filter((name) => name.startsWith("ENVELOPEDB_") && !known.includes(name))).toEqual(
     [],
@@ -133,6 +146,48 @@ test("the services of Compose are each other's peers", () => {
   for (const { environment, ports } of Object.values(services)) {
     const { announceHost, announceClientPort } = settingsWith(environment);
     expect(ports).toContain(`${announceHost}:${announceClientPort}:9001`);
+  }
+});
+
+test.each([
+  ["false", { tlsPeer: "on", insecurePeers: false }],
+  ["true", { tlsPeer: "off", insecurePeers: true }],
+])("with ENVELOPEDB_INSECURE_PEERS=%s, the containers start a node with %j", (value, expected) => {
+  const bin = mkdtempSync(join(scratch, "bin-"));
+  writeFileSync(join(bin, "envelopedb"), '#!/bin/sh\n[ "$*" = node ] && env', { mode: 0o755 });
+  const { n2 } = Bun.YAML.parse(textOf(COMPOSE)).services;
+  const { spec } = Bun.YAML.parse(textOf(KUBERNETES)).find(({ kind }) => kind === "StatefulSet");
+  const [{ command, args, env }] = spec.template.spec.containers;
+  const ofPod = env.map(({ name, value = "envelopedb-0" }) => [name, value.replace(/\$\(\w+\)/g, "envelopedb-0")]);
+  expect(n2.environment.ENVELOPEDB_INSECURE_PEERS).toMatch(/^\$\{ENVELOPEDB_INSECURE_PEERS:-false\}$/);
+  for (const [words, variables] of [
+    [[...n2.entrypoint, ...n2.command].map((word) => word.split("$$").join("$")), n2.environment],
+    [[...command, ...args], Object.fromEntries(ofPod)],
+  ]) {
+    const env = { ...variables, ENVELOPEDB_INSECURE_PEERS: value, PATH: `${bin}:${process.env.PATH}` };
+    const seen = [...String(Bun.spawnSync(words, { env }).stdout).matchAll(/^(\w+)=(.*)/gm)];
+    expect(settingsWith(Object.fromEntries(seen.map((match) => match.slice(1))))).toMatchObject(expected);
+  }
+});
+
+test("certs.sh gives each service of Compose only its own files, and renews them", () => {
+  const folder = join(scratch, "docker");
+  mkdirSync(folder);
+  const script = join(folder, "certs.sh");
+  copyFileSync(join(ROOT, "deploy/docker/certs.sh"), script);
+  // Only root can give files to another user.
+  const fakes = `envelopedb() { ${PROGRAM.map((word) => `"${word}"`).join(" ")} "$@"; }
+    sudo() { if [ "$2" = -o ]; then shift 3; install "$@"; else "$@"; fi; }`;
+  const certificates = [1, 2].map(() => {
+    expect(Bun.spawnSync(["sh", "-c", `${fakes}\n. "$0"`, script]).exitCode).toBe(0);
+    return readFileSync(join(folder, "tls/n2/n2.pem"), "utf8");
+  });
+  expect(certificates[1]).not.toBe(certificates[0]);
+  for (const { environment, volumes } of Object.values(Bun.YAML.parse(textOf(COMPOSE)).services)) {
+    const [source, target] = volumes[1].split(":");
+    const { tlsAuthority, tlsKey, tlsCertificate } = settingsWith(environment);
+    const mounted = readdirSync(join(folder, source)).map((name) => `${target}/${name}`);
+    expect(mounted.sort()).toEqual([tlsAuthority, tlsKey, tlsCertificate]);
   }
 });
 

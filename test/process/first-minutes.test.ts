@@ -82,7 +82,7 @@ test("node PORT is a member of what cluster starts, and --clear empties only its
   expect(readdirSync(join(folder.path, "data")).sort()).toEqual(["n1", "n2", "n3"]);
 });
 
-test("--clear deletes nothing if the running members would not take the member back without a login", async () => {
+test("--clear deletes nothing if the running members would not take the member back without a login, and rejoins with one", async () => {
   for (const index of [0, 1, 2]) await member(index);
   await answers(0, "SET a 1", "OK");
   expect(await ask(0, "USER ADD root PASSWORD a-long-password ROLES admin,cluster")).toBe("OK");
@@ -95,6 +95,24 @@ test("--clear deletes nothing if the running members would not take the member b
     /nothing was cleared.*ENVELOPEDB_USER/,
   );
   expect(existsSync(join(folder.path, "data/n3/node.meta"))).toBe(true);
+
+  const login = { ENVELOPEDB_USER: "root", ENVELOPEDB_PASSWORD: "a-long-password" };
+  const { out } = start(["node", String(base + 2), "--base-port", String(base), "--clear"], login);
+  await out.until(/ready[^]*ready/);
+  const read = ["cli", "-t", `127.0.0.1:${base + 2}`, "-c", "GET a"];
+  await until(async () => (await runMain(read, "", login)).out === "1\n");
+});
+
+test("a misspelt variable or an open peer port stops a node before it creates anything", async () => {
+  const node = ["node", "--data", join(folder.path, "new"), ...ANY_PORTS];
+  const open = await runMain([...node, "--exit-with-parent", "--peer", "0.0.0.0:0"]);
+  expect(open).toMatchObject({ code: 2, err: expect.stringMatching(/tlsPeer.*ENVELOPEDB_INSECURE_PEERS=true/) });
+  const empty = await runMain(["cluster", "status"], "", { ENVELOPEDB_ENCRYPTION_KEY_FILE: "" });
+  expect(empty).toMatchObject({ code: 2, err: expect.stringContaining("KEY_FILE is empty") });
+  const { child, err } = start(node, { ENVELOPEDB_ENCRYPTION_KEYFILE: "master.key" });
+  await err.until(/CONFIG: .*did you mean ENVELOPEDB_ENCRYPTION_KEY_FILE/);
+  expect([await child.exited, existsSync(join(folder.path, "new"))]).toEqual([2, false]);
+  await start([...node, "--peer", "0.0.0.0:0", "--insecure-open", "true"]).out.until(/ready/);
 });
 
 test("no cluster is created inside the directory of a single node", async () => {
@@ -146,7 +164,7 @@ test("~ is the home directory, but a database in a directory of that name stays 
 
 test("unknown and quoted variables get a warning without their values, and empty ones are unset", async () => {
   const env = {
-    ENVELOPEDB_TLS_CLIENTS: "required",
+    ENVELOPEDB_USERNAME: "ann",
     ENVELOPEDB_DATA: '"db"',
     ENVELOPEDB_JOIN: "",
     ENVELOPEDB_CONFIG: "",
@@ -154,7 +172,7 @@ test("unknown and quoted variables get a warning without their values, and empty
   const { out, err } = start(["node", ...ANY_PORTS], env);
   await out.until(/ready/);
   await stopAll();
-  await err.until(/TLS_CLIENTS is ignored.*mean ENVELOPEDB_TLS_CLIENT\?/);
+  await err.until(/USERNAME is ignored.*mean ENVELOPEDB_USER\?/);
   await err.until(/quotes in ENVELOPEDB_DATA/);
   const version = await runMain(["version"], "", { ENVELOPEDB_PASSWD: "secret", ENVELOPEDB_SOURCE_PASSWORD: "x" });
   expect(version.err).toMatch(/^envelopedb: warning: ENVELOPEDB_PASSWD is ignored[^\n]*PASSWORD\?\n$/);

@@ -165,7 +165,7 @@ describe("a port in use is named, and the data is not harmed:", () => {
       const owner = createServer();
       await new Promise<void>((resolve) => owner.listen(0, "127.0.0.1", resolve));
       const { port } = owner.address() as { port: number };
-      await expectEnd(EXIT_USAGE, new RegExp(`CONFIG: cannot listen .*127\\.0\\.0\\.1:${port}.*EADDRINUSE`), [
+      await expectEnd(EXIT_FAILED, new RegExp(`CONFIG: cannot listen .*127\\.0\\.0\\.1:${port}.*EADDRINUSE`), [
         ...[setting, `127.0.0.1:${port}`],
       ]);
       owner.close();

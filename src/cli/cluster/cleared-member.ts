@@ -81,6 +81,8 @@ export async function joinAgain(
     if (count === REMOVAL_POLLS_MAX) throw new EnvelopeError("UNAVAILABLE", `the cluster has not removed ${id} yet`);
     await Bun.sleep(POLL_MS);
   }
+  // A database with users admits no other name without a certificate.
+  await answer(client, ["MEMBER", "ADD", id, peer]);
   const seed = others.find((other) => other.client === client.target?.address) ?? others[0]!;
   // `execve` does not return, so nothing is disposed.
   client.close();

@@ -53,7 +53,7 @@ export async function recoverCluster({ name, directory, configFile, isDryRun, ke
     return shards.some(({ objection }) => objection !== null) ? 1 : 0;
   }
   process.stdout.write(
-    `${name} is the only member of a cluster of its own now.\nStart it as before, then other nodes, each with an empty directory and --join.\n`,
+    `${name} is the only member of a cluster of its own now.\nStart it as before, then other nodes, each with an empty directory and --join.\nWith users and without tlsPeer, first run cluster add for each.\n`,
   );
   return 0;
 }

@@ -5,7 +5,7 @@
 import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { text } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError, TemporaryConfigError } from "../../core/errors.ts";
 import { reasonOf } from "../system-error.ts";
 
 export const MASTER_KEY_BYTES = 32;
@@ -76,9 +76,17 @@ function readKeyFile(path: string): string {
 function runKeyCommand(command: string): string {
   const limits = { timeout: COMMAND_MS_MAX, maxBuffer: TEXT_BYTES_MAX, killSignal: "SIGKILL" };
   const ended = Bun.spawnSync(["/bin/sh", "-c", command], { stdin: "ignore", stderr: "ignore", ...limits });
-  if (ended.success || ended.exitedDueToMaxBuffer) return text(ended.stdout);
-  if (ended.exitedDueToTimeout) throw refusal(`the key command did not end within ${COMMAND_MS_MAX / 1000} s`);
-  throw refusal(`the key command failed with ${ended.signalCode ?? `exit code ${ended.exitCode}`}: run it to see why`);
+  if (ended.exitedDueToTimeout)
+    throw new TemporaryConfigError(`the key command did not end within ${COMMAND_MS_MAX / 1000} s`);
+  if (!ended.success && !ended.exitedDueToMaxBuffer) {
+    const end = ended.signalCode ?? `exit code ${ended.exitCode}`;
+    throw new TemporaryConfigError(`the key command failed with ${end}: run it to see why`);
+  }
+  const output = text(ended.stdout);
+  // A pipeline succeeds although its first command has failed. Then it prints nothing, or the `null` of jq.
+  if (/^\s*(null\s*)?$/.test(output))
+    throw new TemporaryConfigError("the key command printed no key: run it to see why");
+  return output;
 }
 
 function refusal(why: string): EnvelopeError {

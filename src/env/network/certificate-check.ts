@@ -1,4 +1,4 @@
-/** Checks of a certificate that need no connection: completeness, signer, validity period and usages. */
+/** Checks of a certificate that need no connection: completeness, chain, validity period and usages. */
 import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
 import { EnvelopeError } from "../../core/errors.ts";
 
@@ -23,17 +23,6 @@ export function certificatesIn(text: string, path: string): readonly [X509Certif
 /** Whether the text ends within a certificate: the file is still being written. */
 export function isCutOff(text: string): boolean {
   return text.split(PEM_BEGIN).length - 1 !== (text.match(PEM_CERTIFICATE) ?? []).length;
-}
-
-/** Whether one of the authorities has signed the first certificate of the chain, or a later one that leads to it. */
-export function isSignedBy(chain: readonly X509Certificate[], authorities: readonly X509Certificate[]): boolean {
-  let signed = chain[0];
-  for (let step = 0; step < chain.length && signed !== undefined; step++) {
-    const current = signed;
-    if (authorities.some((authority) => hasSigned(authority, current))) return true;
-    signed = chain.find((other) => other !== current && hasSigned(other, current));
-  }
-  return false;
 }
 
 /**

@@ -88,8 +88,8 @@ function endAfter(days: number): string {
 }
 
 /** The time of a look at the files has come. */
-function look(): void {
-  for (const run of timers.splice(0)) run();
+async function look(): Promise<void> {
+  for (const run of timers.splice(0)) await run();
 }
 
 test("what cannot serve is refused at the start, with the setting and the reason", () => {
@@ -108,25 +108,25 @@ test("what cannot serve is refused at the start, with the setting and the reason
   expect(lines).toEqual([]);
 });
 
-test("a changed pair is taken once it is whole; until then the former one stays, and that is said once", () => {
+test("a changed pair is taken once it is whole; until then the former one stays, and that is said once", async () => {
   const credentials = open();
   let changes = 0;
   credentials.onChange(() => (changes += 1));
-  look();
+  await look();
   expect([changes, lines]).toEqual([0, []]);
   write("own.pem", second.certificate);
-  look();
-  look();
+  await look();
+  await look();
   expect(credentials.current.certificate).toBe(first.certificate);
   expect(lines.filter((line) => line.startsWith("error the new certificate is refused"))).toHaveLength(1);
   write("own-key.pem", second.key);
-  look();
+  await look();
   expect(credentials.current).toEqual({ ...second, authority: authority.certificate });
-  look();
+  await look();
   expect(changes).toBe(1);
   rmSync(join(directory, "own.pem"));
-  look();
-  look();
+  await look();
+  await look();
   expect([changes, lines.filter((line) => line.includes("ENOENT")).length]).toEqual([1, 1]);
 });
 
@@ -137,20 +137,20 @@ test("a key that others can read is warned of", () => {
   expect(lines[0]).toContain("can be read by others");
 });
 
-test("the end of a certificate is announced for its last thirty days, once a day, and its passing too", () => {
+test("the end of a certificate is announced for its last thirty days, once a day, and its passing too", async () => {
   open();
-  look();
+  await look();
   nowMs += 69 * DAY_MS;
-  look();
+  await look();
   expect(lines).toEqual([]);
   nowMs += 2 * DAY_MS;
-  look();
+  await look();
   nowMs += 1000;
-  look();
+  await look();
   expect(lines).toHaveLength(1);
   expect(lines[0]).toContain("is about to expire");
   nowMs += 30 * DAY_MS;
-  look();
+  await look();
   expect(lines).toHaveLength(2);
   expect(lines[1]).toContain("error a certificate has expired");
   expect(lines[1]).toContain("CN=first.test");
@@ -168,15 +168,15 @@ test.each([false, true])(
     const credentials = open(undefined, isForPeers);
     const stranger = await issuePeer(foreign);
     put(stranger);
-    look();
-    look();
-    look();
+    await look();
+    await look();
+    await look();
     expect(refusals()).toEqual([expect.stringContaining("own.pem is not signed by a valid authority in tlsAuthority")]);
     expect(credentials.current.certificate).toBe(peer.certificate);
     expect(credentials.status).toMatchObject({ refusal: expect.stringContaining("is not signed by") });
     const right = await issuePeer();
     put(right);
-    look();
+    await look();
     expect(credentials.current.certificate).toBe(right.certificate);
     expect(credentials.status).toEqual({
       path: join(directory, "own.pem"),
@@ -198,34 +198,35 @@ test("a certificate that has ended, or cannot be shown when calling others, or i
     [{ ...peer, certificate: peer.certificate + authority.certificate.slice(0, 300) }, "cannot be used for TLS"],
   ] as const) {
     put(given);
-    credentials.look();
+    await credentials.look();
     expect(refusals()).toEqual([expect.stringContaining(why)]);
     expect(credentials.current.certificate).toBe(peer.certificate);
   }
   put(peer);
   write("ca.pem", authority.certificate + foreign.certificate.slice(0, 300));
-  credentials.look();
+  await credentials.look();
   expect(refusals()).toEqual([expect.stringContaining("ca.pem ends within a certificate")]);
   expect(credentials.current.authority).toBe(authority.certificate);
 });
 
 test("a certificate that is not valid yet is taken when it is", async () => {
   const credentials = open();
-  const early = await issuePeer(authority, NOW_MS + DAY_MS);
+  const early = await issuePeer();
+  nowMs -= DAY_MS;
   put(early);
-  credentials.look();
+  await credentials.look();
   expect(refusals()).toEqual([expect.stringContaining("is not valid before")]);
   nowMs += DAY_MS;
-  look();
+  await look();
   expect(credentials.current.certificate).toBe(early.certificate);
 });
 
-test("files that are half written at a look are no error", () => {
+test("files that are half written at a look are no error", async () => {
   const credentials = open();
   write("own.pem", second.certificate);
-  look();
+  await look();
   write("own-key.pem", second.key);
-  look();
+  await look();
   expect(credentials.current.certificate).toBe(second.certificate);
   expect(refusals()).toEqual([]);
 });
@@ -237,12 +238,12 @@ test("a new authority comes before the certificates that it signs, and the old o
   const both = authority.certificate + foreign.certificate;
   put(next);
   write("ca.pem", foreign.certificate);
-  credentials.look();
+  await credentials.look();
   expect(refusals()).toEqual([expect.stringContaining("lacks the authority of the nodes")]);
   expect(credentials.current).toEqual({ ...peer, authority: authority.certificate });
 
   write("ca.pem", both);
-  credentials.look();
+  await credentials.look();
   expect(lines.splice(0)).toEqual([
     "info new connections use the new authorities",
     "info the new certificate waits until all nodes should have its authority",
@@ -250,42 +251,42 @@ test("a new authority comes before the certificates that it signs, and the old o
   expect(credentials.status.refusal).toContain("is of an authority that is new in tlsAuthority");
   expect(credentials.current).toEqual({ ...peer, authority: both });
   nowMs += 299_000;
-  look();
+  await look();
   expect(credentials.current.certificate).toBe(peer.certificate);
   nowMs += 1_000;
-  look();
+  await look();
   expect(credentials.current).toEqual({ ...next, authority: both });
 
   write("ca.pem", foreign.certificate);
-  credentials.look();
+  await credentials.look();
   expect(credentials.current).toEqual({ ...next, authority: foreign.certificate });
   expect(refusals()).toEqual([]);
 });
 
 test("when the certificate in use has ended, a new one of a new authority is taken at once", async () => {
-  put(peer);
+  put(await issuePeer(authority, NOW_MS - 10 * DAY_MS, 5));
   const credentials = open(undefined, true);
-  nowMs += 101 * DAY_MS;
-  const next = await issuePeer(foreign, nowMs);
+  const next = await issuePeer(foreign);
   put(next);
   write("ca.pem", foreign.certificate);
-  credentials.look();
+  await credentials.look();
   expect(credentials.current).toEqual({ ...next, authority: foreign.certificate });
 });
 
 test("a node that starts with a certificate that others will refuse says so, and takes a better one", async () => {
   put(await issuePeer(foreign));
   const credentials = open(undefined, true);
+  await look();
   expect(lines.splice(0)).toEqual([expect.stringContaining("other nodes will refuse this node's certificate")]);
   put(peer);
-  look();
+  await look();
   expect(credentials.current.certificate).toBe(peer.certificate);
 });
 
-test("names that a new certificate lacks are said", () => {
+test("names that a new certificate lacks are said", async () => {
   open();
   put(second);
-  look();
+  await look();
   expect(lines.at(-1)).toContain('lacks names that the former one had {"names":["first.test"]}');
 });
 
@@ -294,9 +295,9 @@ test("a certificate that arrives after its authority is used at once, and no pro
   const credentials = open(undefined, true);
   const next = await issuePeer(foreign);
   write("ca.pem", authority.certificate + foreign.certificate);
-  look();
+  await look();
   put(next);
-  look();
+  await look();
   expect(credentials.current.certificate).toBe(next.certificate);
   expect(lines.filter((line) => !line.startsWith("info"))).toEqual([]);
 });
@@ -310,11 +311,11 @@ test("a certificate that is found together with its authority waits only until a
   put(next);
   for (const other of [null, before]) {
     credentials.peers = () => [credentials.authorityIds, other];
-    look();
+    await look();
     expect(credentials.current.certificate).toBe(peer.certificate);
   }
   credentials.peers = () => [credentials.authorityIds, credentials.authorityIds];
-  look();
+  await look();
   expect(credentials.current.certificate).toBe(next.certificate);
 });
 
@@ -327,7 +328,7 @@ test("an authority counts while the last certificate of a client is of it", asyn
   await admit(ofClients);
   expect(credentials.status.earliest).toMatchObject({ kind: "authority", subject: "CN=clients" });
   nowMs += DAY_MS;
-  look();
+  await look();
   expect(lines.at(-1)).toMatch(/^warn a certificate is about to expire.*CN=clients/);
   await admit(authority);
   expect(credentials.status.earliest.kind).toBe("own");
@@ -349,21 +350,21 @@ test("an authority counts while this node or a peer has a certificate of it, and
   const credentials = open(undefined, true);
   credentials.peers = () => [lagging.authorityIds];
   expect(credentials.status.earliest).toEqual(ofOld);
-  lagging.look();
+  await lagging.look();
   nowMs += 11 * DAY_MS;
-  look();
+  await look();
   expect(credentials.status.earliest).toMatchObject({ kind: "own", until: endAfter(100) });
   expect(lines.filter((line) => !line.startsWith("info"))).toEqual([]);
 });
 
 /** Lets openssl write NAME.pem. Without an issuer the certificate is self-signed. */
-function openssl(name: string, days: number, issuer?: string, key = name): string {
+function openssl(name: string, days: number, issuer?: string, key = name, extension = ""): string {
   const run = (line: string): void => {
     const { exitCode, stderr } = Bun.spawnSync(["openssl", ...line.split(" ")], { cwd: directory });
     expect(exitCode, String(stderr)).toBe(0);
   };
   if (key === name) run(`ecparam -name prime256v1 -genkey -noout -out ${name}-key.pem`);
-  write("extensions", `basicConstraints=critical,CA:${name === "own" ? "FALSE" : "TRUE"}\n`);
+  write("extensions", `basicConstraints=critical,CA:${name === "own" ? "FALSE" : "TRUE"}\n${extension}\n`);
   run(`req -new -key ${key}-key.pem -subj /O=shop/CN=${key} -out request`);
   const signer = issuer === undefined ? `-signkey ${key}-key.pem` : `-CA ${issuer}.pem -CAkey ${issuer}-key.pem`;
   run(`x509 -req -in request ${signer} -set_serial ${days} -days ${days} -extfile extensions -out ${name}.pem`);
@@ -394,3 +395,28 @@ test.skipIf(Bun.which("openssl") === null).each([
   expect(earliest(own + middle, root + extended).subject).not.toContain("root");
   expect(earliest(own + middle + extended, root)).toMatchObject({ kind, subject });
 });
+
+test.skipIf(Bun.which("openssl") === null).each([false, true])(
+  "authorities that fail a handshake are not taken: one without its root, one that forbids the name (for peers: %p)",
+  async (isForPeers) => {
+    const root = openssl("root", 90);
+    const middle = openssl("middle", 90, "root");
+    const own = openssl("own", 90, "middle", "own", "subjectAltName=DNS:n1.test");
+    const permitting = (name: string) =>
+      openssl("limited", 80, undefined, "root", `nameConstraints=permitted;DNS:${name}`);
+    write("own.pem", own + middle);
+    write("ca.pem", root);
+    const credentials = open(undefined, isForPeers);
+    for (const authorities of [middle, permitting("example.com")]) {
+      write("ca.pem", authorities);
+      await credentials.look();
+      expect(credentials.status.refusal).toContain("a handshake failed");
+      expect(credentials.current.authority).toBe(root);
+    }
+    for (const authorities of [middle + root, permitting("test")]) {
+      write("ca.pem", authorities);
+      await credentials.look();
+      expect([credentials.status.refusal, credentials.current.authority]).toEqual([null, authorities]);
+    }
+  },
+);

@@ -1,9 +1,9 @@
 /** Nodes that join a cluster while it runs: once, under a name of their own, whatever happens in between. */
 import { afterEach, expect, test } from "bun:test";
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
-import { runMain } from "../../cli/run-main.ts";
+import { runMain, temporaryDirectory } from "../../cli/run-main.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { PeerLink } from "./peer-links.ts";
 import { until } from "../../until.ts";
@@ -72,13 +72,68 @@ test("a name belongs to one data directory: who comes with another one is told s
   expect(readFileSync(join(cluster.dataOf(1), "node.meta")).equals(kept)).toBe(false);
 });
 
+const ROOT = { ENVELOPEDB_USER: "root", ENVELOPEDB_PASSWORD: "a-long-password" };
+
+function asRoot(...words: string[]) {
+  return runMain([...words, "--target", `127.0.0.1:${cluster!.clientPorts[0]}`], "", ROOT);
+}
+
+async function expectNotAdmitted(node: number, flags: string[] = []): Promise<void> {
+  // A node that is admitted stops again, because its standard input is closed.
+  const { code, errors } = await cluster!.startInVain(node, [...flags, "--exit-with-parent"]);
+  const advice = `cluster add n${node + 1} ${cluster!.peerAddressOf(node)}`;
+  expect([code, errors]).toEqual([1, expect.stringContaining(advice)]);
+}
+
+test("with users, a node joins only after cluster add, also after its removal and through a member that lags", async () => {
+  const flags = ["--replication-factor", "1"];
+  cluster = await TestCluster.start({ nodes: 3, founders: 1, shards: 1, workers: 0, flags });
+  // The second member has no replica of the users.
+  await cluster.restart(1);
+  const throughSecond = ["--join", cluster.peerAddressOf(1)];
+  using client = await cluster.client([0]);
+  const first = ["USER", "ADD", "root", "PASSWORD", ROOT.ENVELOPEDB_PASSWORD, "ROLES", "admin,cluster"];
+  expect(replyText(await client.command(...first))).toBe("OK");
+  await expectNotAdmitted(2, throughSecond);
+  expect((await asRoot("cluster", "status")).out).not.toContain("n3");
+
+  expect(await asRoot("cluster", "add", "n3", cluster.peerAddressOf(2))).toMatchObject({ code: 0 });
+  await cluster.restart(2);
+  await until(async () => (await asRoot("cluster", "remove", "n3")).code === 0);
+  await cluster.ended(2);
+  rmSync(cluster.dataOf(2), { recursive: true });
+  await expectNotAdmitted(2);
+});
+
+test("the survivor of cluster recover admits no node without cluster add", async () => {
+  using secrets = temporaryDirectory();
+  writeFileSync(join(secrets.path, "password"), ROOT.ENVELOPEDB_PASSWORD);
+  const firstUser = ["--initial-user", "root", "--initial-password-file", join(secrets.path, "password")];
+  cluster = await TestCluster.prepare({ nodes: 2, founders: 1, shards: 1, workers: 0, flags: firstUser });
+  await cluster.restart(0);
+  await expectNotAdmitted(1);
+  const admit = async (): Promise<void> => {
+    await until(async () => (await asRoot("cluster", "add", "n2", cluster!.peerAddressOf(1))).code === 0);
+    await cluster!.restart(1);
+    await until(async () => (await asRoot("cluster", "wait", "--timeout", "10s")).code === 0);
+  };
+  await admit();
+  await cluster.kill(1);
+  await cluster.kill(0);
+  rmSync(cluster.dataOf(1), { recursive: true });
+  expect((await runMain(["cluster", "recover", "n1", cluster.dataOf(0)])).out).toContain("cluster add");
+  await cluster.restart(0);
+  await expectNotAdmitted(1);
+  await admit();
+});
+
 test("a node that cannot serve does not become a member", async () => {
   cluster = await TestCluster.start({ nodes: 2, founders: 1, shards: 1, workers: 0 });
   using other = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
   const taken = ["--client", "--http", "--peer"].map((flag) => [flag, `127.0.0.1:${other.port}`]);
   for (const flags of [...taken, ["--initial-user", "ann"]]) {
     const { code, errors } = await cluster.startInVain(1, flags);
-    expect([code, errors]).toEqual([2, expect.stringMatching(/listen|go together/)]);
+    expect([code, errors]).toEqual([taken.includes(flags) ? 1 : 2, expect.stringMatching(/listen|go together/)]);
     expect([...(await membersAt(0)).keys()]).toEqual(["n1"]);
   }
   await cluster.restart(1);

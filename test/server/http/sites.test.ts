@@ -39,6 +39,14 @@ test("only a named origin passes the preflight and may read replies, errors incl
   }
 });
 
+test.each([
+  ["other.example", 403],
+  ["127.0.0.1:9201", 200],
+  ["n1.inner.example", 200],
+])("the metrics, which name the buckets, answer the host %s with %d", async (host, status) => {
+  expect((await served.ask("GET /metrics", undefined, { host })).status).toBe(status);
+});
+
 test("supervisors may use any host name", async () => {
   for (const path of ["/health", "/health/live", "/health/ready", "/health/caught-up", "/status?any=%"]) {
     expect((await served.ask(`GET ${path}`, undefined, { host: "other.example" })).status).toBe(200);

@@ -29,6 +29,8 @@ export interface Purpose {
   readonly access: RouteAccess;
   /** False for the routes of supervisors, which answer under any host name and ignore credentials on an open node. */
   readonly isApi: boolean;
+  /** A route of supervisors that names buckets. Where no login protects it, the host name is checked after all. */
+  readonly namesBuckets?: boolean;
 }
 
 const STOPPING = new EnvelopeError("SHUTTING_DOWN", "this node is stopping; use another one");
@@ -49,11 +51,11 @@ export class Gate {
   }
 
   /** Throws unless Host and Origin are acceptable. Adds the headers of CORS. */
-  checkSite(exchange: Exchange, { name, isApi }: Purpose): void {
+  checkSite(exchange: Exchange, { name, isApi, namesBuckets = false }: Purpose): void {
     const { settings, port } = this.#node;
     const { origin } = exchange.headers;
     try {
-      if (isApi) checkHost(exchange.authority, settings, port.access.isOpen);
+      if (isApi || (namesBuckets && port.access.isOpen)) checkHost(exchange.authority, settings, port.access.isOpen);
       if (origin === undefined || isOwnOrigin(origin, exchange.authority, settings)) return;
       const cors = corsHeaders(origin, settings, port.access.isOpen);
       if (cors !== null) exchange.addedHeaders = cors;
