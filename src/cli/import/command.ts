@@ -58,6 +58,7 @@ export function addImport(parent: Command, finish: (code: number) => void): void
       new Option("--quotes <style>", "csv: trust the quotation marks of a table; none: they are text").choices(QUOTES),
     )
     .option("--all-rows", "also import totals, footnotes and repeated headers of a table", false)
+    .option("--last-wins", "accept keys that repeat in the input; the last record with a key is kept", false)
     .option(
       "--pipeline <count>",
       "limit of unacknowledged records (default: 256, up to 8192 on a long link)",

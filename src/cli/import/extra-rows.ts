@@ -1,7 +1,8 @@
 /**
  * Recognizes rows of a table that are no records: a repeated header, totals and footnotes. A row is skipped only with
- * proof, because "Total" may be a real key. The proof of a total is that its numbers are the sums of their columns;
- * footnotes directly below it go with it. Rows that only look like these are imported. A note names the lines of both.
+ * proof, because "Total" may be a real key. The proof of a total is that its numbers are the sums of their columns, and
+ * that it lacks a cell which every record has; footnotes directly below it go with it. Rows that only look like these
+ * are imported. A note names the lines of both.
  */
 import type { CellReader } from "./cell-types.ts";
 import type { TableLayout } from "./table-layout.ts";
@@ -49,12 +50,15 @@ export class ExtraRows {
   readonly #fences = new Lines();
   /** The rows without a separator that no wider row has followed yet. */
   readonly #trailing = new Lines();
+  /** The columns in which every record so far has a value. */
+  #filled: readonly number[];
   #isFenced: boolean;
   #recordCount = 0;
   #isBelowTotal = false;
 
   constructor({ heads, columns }: TableLayout, cells: CellReader) {
     this.#cells = cells;
+    this.#filled = [...columns.keys()];
     // In a list of words, the name of the column may be one of them.
     this.#heads = new Set(columns.length > 1 ? [...heads, columns].map(joined) : []);
     this.#isFenced = heads.some((row) => FENCE.test(joined(row)));
@@ -87,13 +91,15 @@ export class ExtraRows {
     const isClosing = others.length === 0 ? CLOSING.test(label) : texts.every((text) => RULE.test(text));
     const addsUp =
       isTotal && this.#recordCount > 1 && others.length > 0 && others.every((i) => this.#isSum(numbers, i));
-    this.#isBelowTotal = addsUp || (isFootnote && this.#isBelowTotal);
+    const filled = this.#filled.filter((i) => (texts[i] ?? "") !== "");
+    this.#isBelowTotal = filled.length < this.#filled.length && (addsUp || (isFootnote && this.#isBelowTotal));
     if (this.#isBelowTotal) this.#skipped.add(line);
     else if (isFootnote || isClosing || MAYBE_TOTAL.test(label)) this.#suspect.add(line);
     else {
       if (row.length === 1 && this.#heads.size > 0) this.#trailing.add(line);
       else this.#trailing.clear();
       this.#recordCount += 1;
+      this.#filled = filled;
       for (const [i, number] of numbers.entries()) this.#sums[i] = (this.#sums[i] ?? 0) + (number || 0);
     }
     return this.#isBelowTotal;

@@ -94,6 +94,8 @@ export interface OpenInput<Position> {
   /** Whether an error during the import ends with the report and exit code 1. Otherwise the error is passed on. */
   readonly reportsStop: boolean;
   readonly emptyWarning: string;
+  /** Whether the input has turned out to be a log of commands, in which a key is meant to be overwritten. */
+  isLog?(): boolean;
   /** The lines of the report on a comparison. */
   compared(comparison: Comparison): string[];
   close(): void | Promise<void>;

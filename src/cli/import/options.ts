@@ -37,6 +37,8 @@ export interface ImportOptions extends ImportInput {
   /** Limit of unacknowledged records. Without it, the limit follows the link (load/rounds.ts). */
   readonly pipeline?: number;
   readonly resume: boolean;
+  /** A key that repeats in the input is no failure. */
+  readonly lastWins: boolean;
   /** Null: next to the input. Standard input has none unless it is set. */
   readonly checkpoint: string | null;
   /** The caller removes the checkpoint, when further imports have ended too. */

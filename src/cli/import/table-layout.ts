@@ -2,6 +2,7 @@
  * Finds the separator and the header of a table. The header is the first row that contains the columns named in the
  * options, so titles above it and the `sep=;` of spreadsheets are skipped. The separator is the one with which there is
  * such a row. With `--columns` there is no header, and the separator is the one that gives rows of that width.
+ * Comments that begin with `#` may precede the table in any number, and have no say in its separator.
  */
 
 import { parse as parseAtOnce } from "csv-parse/sync";
@@ -10,6 +11,9 @@ import type { ImportInput } from "./options.ts";
 
 const SEPARATORS = [",", ";", "\t", "|"] as const;
 const ROWS_TRIED = 20;
+/** A record may begin with `#` too, as a colour or a tag does, but hardly in this way. */
+const PLAIN_COMMENT = /^#(?:[\s#]|$)/;
+const COMMENTS_ADVICE = "remove the comments, as in grep -v '^#' FILE | … import -";
 const COLUMNS_ADVICE = "name the columns with --columns, such as --columns id,name";
 
 /** The options of the parser. */
@@ -22,6 +26,8 @@ export interface TableLayout {
   readonly separator: string;
   /** The rows above the header, and the header, as they are written. With `--columns`, only a line `sep=;`. */
   readonly heads: readonly (readonly string[])[];
+  /** How many of the first `heads` are lines of comments. */
+  readonly commentCount: number;
   /** A space follows every separator and belongs to no cell. */
   readonly isSpaced: boolean;
   /** Names by position; empty for a column without a name. */
@@ -32,19 +38,34 @@ export interface TableLayout {
   readonly notes: readonly string[];
 }
 
+type LayoutInput = Pick<ImportInput, "separator" | "quotes" | "columns" | "allRows">;
+
 /** `sample`: the first lines. `required`: columns that the header must contain. Throws INVALID_ARGUMENT. */
-export function tableLayout(
-  sample: string,
-  required: readonly string[],
-  input: Pick<ImportInput, "separator" | "quotes" | "columns">,
-): TableLayout {
-  const tried = (input.separator === null ? SEPARATORS : [input.separator]).map((separator) => {
-    const rows: string[][] = parseAtOnce(sample, { ...csvForm(separator, input), to: ROWS_TRIED });
-    return { separator, rows, hasRowNames: hasRowNames(rows, sample, separator) };
-  });
-  if (input.columns !== undefined) return givenLayout(tried, input.columns, required);
-  const found = best(tried, required, (name) => name) ?? best(tried, required, (name) => name.toLowerCase());
-  if (found === null) throw noHeader(tried, required);
+export function tableLayout(sample: string, required: readonly string[], input: LayoutInput): TableLayout {
+  const lines = sample.split("\n");
+  const end = lines.findIndex((line) => !line.startsWith("#") && line.trim() !== "");
+  const marked = lines.slice(
+    0,
+    lines.slice(0, end < 0 ? undefined : end).findLastIndex((line) => line.startsWith("#")) + 1,
+  );
+  const triedFrom = (line: number): Tried[] => triedOn(lines.slice(line).join("\n"), input);
+  const below = triedFrom(end < 0 ? 0 : marked.length);
+  if (input.columns !== undefined) {
+    const layout = givenLayout(below, input.columns, required);
+    return !input.allRows && areComments(marked, layout, input, end >= 0) ? withComments(layout, marked) : layout;
+  }
+  const headerFrom = (line: number): TableLayout | null => {
+    const tried = triedFrom(line);
+    const layout = best(tried, required, (name) => name) ?? best(tried, required, (name) => name.toLowerCase());
+    return layout && withComments(layout, lines.slice(0, line));
+  };
+  // The header may begin with # too, and so may the records below it.
+  const layouts = [...new Set(end < 0 ? [0] : [marked.length, Math.max(0, marked.length - 1), 0])].map(headerFrom);
+  const found =
+    layouts.find((one) => one !== null && one.heads.length === one.commentCount + 1) ??
+    layouts.find((one) => one !== null);
+  if (found === undefined)
+    throw end < 0 && marked.length > ROWS_TRIED ? onlyComments(marked) : noHeader(below, required);
   const twice = found.columns.find((name, i) => name !== "" && found.columns.indexOf(name) !== i);
   if (twice !== undefined) {
     throw new EnvelopeError(
@@ -59,6 +80,52 @@ interface Tried {
   readonly separator: string;
   readonly rows: readonly (readonly string[])[];
   readonly hasRowNames: boolean;
+}
+
+function triedOn(sample: string, input: LayoutInput): Tried[] {
+  return (input.separator === null ? SEPARATORS : [input.separator]).map((separator) => {
+    const rows: string[][] = parseAtOnce(sample, { ...csvForm(separator, input), to: ROWS_TRIED });
+    return { separator, rows, hasRowNames: hasRowNames(rows, sample, separator) };
+  });
+}
+
+/**
+ * Whether the first lines of a table without a header, which begin with `#`, are comments or records. A line with all
+ * the cells of a record is never skipped, so a mixture is refused. `hasEnd`: the sample has other lines below them.
+ */
+function areComments(
+  marked: readonly string[],
+  { separator, columns }: TableLayout,
+  input: LayoutInput,
+  hasEnd: boolean,
+): boolean {
+  const isWhole = (line: string): boolean => {
+    const row: string[] = line.includes('"')
+      ? (parseAtOnce(line, csvForm(separator, input))[0] ?? [])
+      : line.split(separator);
+    const isHeader = row.join().replace(/^#+\s*/, "") === columns.join();
+    return !isHeader && row.length >= columns.length && row.slice(columns.length).join("") === "";
+  };
+  const first = marked.filter((line) => line.trim() !== "").slice(0, ROWS_TRIED);
+  if (2 * first.filter(isWhole).length >= first.length && !first.some((line) => PLAIN_COMMENT.test(line))) return false;
+  const wholeAt = marked.findIndex((line) => line.trim() !== "" && isWhole(line));
+  if (wholeAt < 0 && hasEnd) return true;
+  if (wholeAt < 0) throw onlyComments(marked);
+  const doubt = `line ${wholeAt + 1} begins with # like a comment, but has all the cells of a record`;
+  throw new EnvelopeError("INVALID_ARGUMENT", `${doubt}; ${COMMENTS_ADVICE}, or say --all-rows if there are none`);
+}
+
+function onlyComments({ length }: readonly string[]): EnvelopeError {
+  const problem = `the first ${length} lines begin with #, and no table was found below them`;
+  return new EnvelopeError("INVALID_ARGUMENT", `${problem}; ${COMMENTS_ADVICE}`);
+}
+
+/** `layout` is that of the lines below the comments. */
+function withComments(layout: TableLayout, comments: readonly string[]): TableLayout {
+  if (comments.length === 0) return layout;
+  const heads = [...comments.map((line) => line.split(layout.separator)), ...layout.heads];
+  const note = `the comments up to line ${comments.length} are skipped, and do not count as rows`;
+  return { ...layout, heads, commentCount: comments.length, notes: [note, ...layout.notes] };
 }
 
 function givenLayout(tried: readonly Tried[], columns: readonly string[], required: readonly string[]): TableLayout {
@@ -77,7 +144,7 @@ function givenLayout(tried: readonly Tried[], columns: readonly string[], requir
   if (count(chosen) > 0 && /^[^`~]/.test(first) && others.join("") === "")
     notes.push(`warning: row ${heads.length + 1} is read as a record, but has only one cell and may be a title`);
   const isSpaced = count(chosen) > 0 && whole(chosen).every(isSpacedRow);
-  return { separator: chosen.separator, heads, isSpaced, columns, unnamedCount: 0, notes };
+  return { separator: chosen.separator, heads, commentCount: 0, isSpaced, columns, unnamedCount: 0, notes };
 }
 
 function isSpacedRow(row: readonly string[]): boolean {
@@ -146,7 +213,7 @@ function best(
     }
     const isSpaced = isSpacedRow(header);
     const unnamedCount = header.findIndex((name) => name.trim() !== "");
-    found = { separator, isSpaced, heads: rows.slice(0, titleRows + 1), columns, unnamedCount, notes };
+    found = { separator, isSpaced, heads: rows.slice(0, titleRows + 1), commentCount: 0, columns, unnamedCount, notes };
   }
   return found;
 }

@@ -20,6 +20,8 @@ import { textLines } from "./text-lines.ts";
 const SAMPLE_BYTES = 64 * 1024;
 const BATCH_ROWS = 256;
 const LF = utf8("\n");
+const QUOTE = 0x22;
+const SPACE = 0x20;
 
 export interface TableOptions extends Pick<ImportInput, "separator" | "quotes" | "allRows" | "columns"> {
   readonly key: KeyTemplate;
@@ -40,6 +42,7 @@ export async function* tableRecords(source: AsyncGenerator<Uint8Array>, options:
   const badLines = new Map<number, string>();
   const { head, chunks } = await peek(withLineFeeds(source, badLines), SAMPLE_BYTES);
   const layout = tableLayout(new TextDecoder().decode(head), requiredColumns(options), options);
+  unquote(head, layout.commentCount);
   for (const note of layout.notes) options.note(note);
   survey(head, layout, options);
   const form = {
@@ -78,6 +81,14 @@ export async function* tableRecords(source: AsyncGenerator<Uint8Array>, options:
   if (fault !== null) batch.push({ line: endLine + 1, bytes: EMPTY_BYTES, problem: `no row from here on: ${fault}` });
   for (const note of reader.extras.notes()) options.note(note);
   yield batch;
+}
+
+/** Overwrites the quotation marks in the first lines, so that the parser cannot join a comment with the rows below. */
+function unquote(head: Uint8Array, lineCount: number): void {
+  for (let at = 0, line = 0; line < lineCount && at < head.length; at++) {
+    if (head[at] === LF[0]) line += 1;
+    else if (head[at] === QUOTE) head[at] = SPACE;
+  }
 }
 
 /** The sample has a fixed length, so that the result does not depend on how the input is divided into chunks. */

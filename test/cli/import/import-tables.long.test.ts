@@ -3,6 +3,10 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { recordsOf } from "../../../src/cli/import/input-records.ts";
+import { runImport } from "../../../src/cli/import/import.ts";
+import { recordsTask } from "../../../src/cli/import/records-task.ts";
+import { importKeys } from "../../../src/cli/import/sources/import-keys.ts";
+import { parseTargets } from "../../../src/client/target.ts";
 import { keyTemplate } from "../../../src/cli/import/record-key.ts";
 import { ReplacedRecords } from "../../../src/cli/import/replaced-records.ts";
 import { Random } from "../../../src/core/random.ts";
@@ -295,6 +299,14 @@ describe("rows and columns that are no data", () => {
     expect((await load("key,value\na,1\nb,2\ntotal,3\n", "")).keys).toEqual(["a", "b", "total"]);
   });
 
+  test.each([
+    ["id,n\na,1\nb,2\nTotal,3\n", ["Total", "a", "b"]],
+    ["id,city,n\na,Lyon,1\nb,Graz,2\nsum,0,3\nNote: x,,\n", ["Note: x", "a", "b", "sum"]],
+    ["id,remark,n\na,,1\nb,late,2\nTotal,,3\n", ["Total", "a", "b"]],
+  ])("a row with all the cells of a record is imported, even if it adds up: %j", async (table, keys) => {
+    expect(await load(table)).toMatchObject({ code: 0, keys });
+  });
+
   test.each(["```csv\nid,n\na,1\n```\n", "~~~\nid\na\n~~~"])("the code fence of %j is skipped", async (table) => {
     expect(await load(table)).toMatchObject({ code: 0, keys: ["a"] });
   });
@@ -387,7 +399,7 @@ describe("other files", () => {
       JSON.stringify(whole, null, 2),
       `${line}\n${line}`,
     ]) {
-      const loaded = await load(text, "--key id", "in.geojson");
+      const loaded = await load(text, "--key id --last-wins", "in.geojson");
       expect(loaded).toMatchObject({ code: 0, keys: ["a", "b"], err: containing("array features") });
       expect(loaded.column("properties")).toEqual(features.map(({ properties }) => properties));
     }
@@ -400,20 +412,100 @@ describe("other files", () => {
   });
 });
 
+describe("comments above a table", () => {
+  const comments = (count, text = 'made, by,"us') => `# ${text}\n`.repeat(count);
+  const [header, rows] = ["id\tname\tn\n", "a\tAnn, B, C\t1\nb\tBob\t2\n"];
+  const given = "--key id --columns id,name,n";
+
+  test.each([
+    ["a header", comments(30) + header + rows, "--key id"],
+    ["a header, and name its key", comments(3, "columns: name, id, n, more") + header + rows, "--key id"],
+    ["a header that begins with #", `${comments(30)}#n\tid\n1\ta\n2\tb\n`, "--key id"],
+    ["rows", `${comments(30, "one, two, three")}\n${rows}`, given],
+    ["rows, with open quotes", `${comments(3, 'x\t"y')}${rows}`, given],
+    ["rows, and end with their names", `${comments(30)}# ${header}${rows}`, given],
+  ])("are skipped if they precede %s", async (_, table, flags) => {
+    expect(await load(table, flags, "in.tsv")).toMatchObject({ code: 0, keys: ["a", "b"] });
+  });
+
+  test("count as lines", async () => {
+    expect((await load(`${comments(30)}${header}\tAnn\t1\n`)).out).toContain("line 32: the key is empty");
+  });
+
+  test("are refused if they may be records, or hide the table", async () => {
+    const doubtful = `${comments(30, "one, two, three")}a,Ann,1\n`;
+    expect(await load(doubtful, given)).toMatchObject({ code: 1, keys: [], err: containing("line 1 begins with #") });
+    for (const flags of [given, "--key id"])
+      expect(await load(comments(30, "a"), flags)).toMatchObject({ code: 1, err: containing("30 lines begin with #") });
+    expect((await load(doubtful, `${given} --all-rows --last-wins`)).keys).toEqual(["# one", "a"]);
+  });
+
+  test("records and headers may begin with #", async () => {
+    const colours = "#f00,red\n#0f0,green\n";
+    expect((await load(colours, "--key id --columns id,name")).keys).toEqual(["#0f0", "#f00"]);
+    expect((await load(`${colours}none,x\n`, "--key id --columns id,name")).keys).toEqual(["#0f0", "#f00", "none"]);
+    expect((await load(`#,id\n${colours}none,x\n`)).keys).toEqual(["green", "red", "x"]);
+  });
+});
+
+describe("a key that repeats", () => {
+  const READING = { format: null, encoding: null, types: null, checkpoint: null, giveUpAfter: 60_000 };
+
+  test.each([
+    ["a table", "id,n\na,1\nb,1\na,2\n", "--key id"],
+    ["JSON lines", '{"id":"a"}\n{"id":"b"}\n{"id":"a","n":2}\n', "--key id"],
+    ["an object", '{"a":1,"b":1,"a":2}', "--keyed"],
+    ["an export", "key,value\na,1\nb,1\na,2\n", ""],
+  ])("fails the import of %s, unless the last one wins", async (_, input, flags) => {
+    const refused = { code: 1, out: containing('key "a"'), err: containing("--last-wins") };
+    expect(await load(input, flags, "in")).toMatchObject(refused);
+    expect(await load(input, `${flags} --last-wins --verify`, "in")).toMatchObject({ code: 0, keys: ["a", "b"] });
+  });
+
+  test("is usual in a log of commands, and a second import repeats nothing", async () => {
+    const set = (value) => `*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n${value}\r\n`;
+    expect(await load(set(1) + set(2), "--verify", "in.resp")).toMatchObject({ code: 0, keys: ["a"] });
+    const again = () => server.cli("import", fileWith("again.csv", "id\na\nb\n"), "--key", "id", "--bucket", "again");
+    expect([(await again()).code, (await again()).code]).toEqual([0, 0]);
+  });
+
+  test.each([
+    ["records", ["--key", "key"]],
+    ["an export", []],
+  ])("is noticed across the checkpoint of %s, which itself repeats nothing", async (kind, flags) => {
+    const lines = (keys) => keys.map((key) => `{"key":"${key}","value":"1"}\n`).join("");
+    const resumed = async (first, rest) => {
+      const args = ["import", fileWith(`${kind}.jsonl`, lines(first)), "--bucket", `b${++loadCount}`, ...flags];
+      const targets = parseTargets(server.address);
+      const options = { ...READING, file: args[1], bucket: args[3], targets, keepsCheckpoint: true };
+      const { signal } = new AbortController();
+      if (flags.length > 0) await runImport(recordsTask(options, "key"), options, signal);
+      else await importKeys(options, { prefix: new Uint8Array(), database: null, tls: {} }, signal);
+      fileWith(`${kind}.jsonl`, lines([...first, ...rest]));
+      const { code, err } = await server.cli(...args, "--resume");
+      expect(err).toContain("resuming");
+      return code;
+    };
+    expect(await resumed(["a", "b"], ["c"])).toBe(0);
+    expect(await resumed(["a", "b"], ["a"])).toBe(1);
+    expect(await resumed(["a", "a"], ["c"])).toBe(1);
+  });
+});
+
 describe("the summary", () => {
   test("counts the records that later ones replaced, of a table and of an export", async () => {
     const { out } = await load("id,n\na,1\nb,1\na,2\na,3\n", "--key id --verify");
     expect(out.split("\n")[1]).toBe(
-      '2 records were replaced by later ones with the same key, first by line 4 (key "a")',
+      '2 records were replaced by later ones with the same key, first by line 4 (key "a"), line 5 (key "a")',
     );
     expect((await load("id,n\na,1\nb,1\n")).out).not.toContain("replaced");
-    expect(await load("key,value\na,1\na,2\n", "--verify")).toMatchObject({ code: 0, out: containing("1 record was") });
+    expect(await load("key,value\na,1\na,2\n", "--verify")).toMatchObject({ code: 1, out: containing("1 record was") });
   });
 
   test("counts exactly while its memory grows", () => {
     const replaced = new ReplacedRecords();
     for (let i = 0; i < 30_000; i++) replaced.add(Buffer.from(`${i % 20_000}`), () => `record ${i}`);
-    expect(replaced.summary()).toEqual([expect.stringMatching(/^10000 records .* record 20000$/)]);
+    expect(replaced.summary()).toEqual([expect.stringMatching(/^10000 records .* record 20000, .* record 20004$/)]);
   });
 
   test("warns if there was nothing to import", async () => {

@@ -32,13 +32,16 @@ const MS_OF_OPTION = new Map(Object.entries({ PXAT: 1, EXAT: 1000, PX: 1, EX: 10
 type Found = AsyncGenerator<readonly (KeyEntry | string)[]>;
 
 export function openExportSource(input: ImportInput, { note }: SourceOptions, file: InputFile): KeySource {
+  let isLog = false;
   async function* found(): Found {
     const { head, chunks } = await peek(file.chunks(), 16);
-    if (RESP_START.test(text(head.subarray(0, 16)))) yield* commandsOf(chunks, input.file);
+    isLog = RESP_START.test(text(head.subarray(0, 16)));
+    if (isLog) yield* commandsOf(chunks, input.file);
     else if (head.length > 0) yield* rowsOf(recordsOf(chunks, input, null, note));
   }
   return {
     name: resolve(input.file),
+    isLog: () => isLog,
     whyStale: async () => null,
     batches: (position) => batchesAfter(wholeCollections(found()), position ?? "0:0"),
     fraction: file.fraction,
@@ -82,6 +85,7 @@ async function* batchesAfter(found: Found, position: string): AsyncGenerator<Key
   let crc = 0;
   let reached = { count, crc };
   for await (const records of found) {
+    const stored: KeyEntry[] = [];
     const entries: KeyEntry[] = [];
     const problems: string[] = [];
     for (const record of records) {
@@ -91,11 +95,11 @@ async function* batchesAfter(found: Found, position: string): AsyncGenerator<Key
       if (typeof record !== "string" && !isStream(record)) crc = crc32(record.value, crc);
       if (typeof record === "string" || record.piece?.isLast !== false) reached = { count, crc };
       if (count === doneCount && `${count}:${crc}` !== position) throw otherInput;
-      if (count <= doneCount) continue;
-      if (typeof record === "string") problems.push(record);
-      else entries.push(record);
+      if (typeof record !== "string") (count > doneCount ? entries : stored).push(record);
+      else if (count > doneCount) problems.push(record);
     }
-    if (count > doneCount) yield { entries, problems, position: `${reached.count}:${reached.crc}` };
+    if (count > doneCount) yield { stored, entries, problems, position: `${reached.count}:${reached.crc}` };
+    else if (stored.length > 0) yield { stored, entries, problems, position };
   }
   if (count < doneCount) throw otherInput;
 }

@@ -9,6 +9,8 @@ export const BATCH_BYTES = 4 * 1024 * 1024;
 export const VALUE_BYTES_MAX = 48 * 1024 * 1024;
 
 export interface KeyBatch {
+  /** Entries before the position of a resumed import. They are only needed to notice repeated keys. */
+  readonly stored?: readonly KeyEntry[];
   readonly entries: readonly KeyEntry[];
   /** One message for each key or record that cannot be imported. */
   readonly problems: readonly string[];
@@ -27,6 +29,8 @@ export interface KeySource {
   batches(position: string | null): AsyncGenerator<KeyBatch>;
   /** The part that has been read when so many keys have; null if it is unknown. */
   fraction(keyCount: number): number | null;
+  /** See `OpenInput.isLog`. */
+  isLog?(): boolean;
   close(): void | Promise<void>;
 }
 

@@ -64,6 +64,7 @@ function inputOf(
     needsCheckpoint: false,
     reportsStop: false,
     emptyWarning: `${source.name} has no keys${prefix.length > 0 ? " that begin with the prefix" : ""}`,
+    isLog: () => source.isLog?.() === true,
     readCheckpoint(path) {
       const found = readCheckpoint(path, CHECKPOINT);
       if (found === null || found.task === task) return found && { ...found, destination: found };
@@ -122,8 +123,9 @@ function libraryWork(
 
 async function* stepsOf(source: KeySource, prefix: Uint8Array, from: string | null): AsyncGenerator<Step<string>[]> {
   let last: string | null = null;
-  for await (const { entries, problems, position } of source.batches(from)) {
+  for await (const { stored = [], entries, problems, position } of source.batches(from)) {
     yield [
+      ...stored.filter(({ key }) => hasPrefix(key, prefix)).map((entry) => ({ entry, isStored: true })),
       ...entries.filter(({ key }) => hasPrefix(key, prefix)).map((entry) => ({ entry })),
       ...problems.map((problem) => ({ problem })),
       // A position may span several batches. A resumed import reads all but the first of them again.
