@@ -58,7 +58,9 @@ test.each([
   for (const key of KEYS) await bucket.get(key).catch(() => lost.push(key));
   expect(lost.length).toBeWithin(1, 100);
   expect(lines.find((line) => line.startsWith("damage found"))).toContain("envelopedb salvage");
-  await expect(db.backup(join(directory.path, "refused"))).rejects.toBeInstanceOf(CorruptionError);
+  await expect(db.backup(join(directory.path, "refused"), { encryptionKey: null })).rejects.toBeInstanceOf(
+    CorruptionError,
+  );
 
   await db.buckets.create("fresh");
   const fresh = db.bucket("fresh");
@@ -71,7 +73,7 @@ test.each([
     expect(await send(db, ["DEL", ...lost.slice(1)], ["DEL", lost[0]])).toEqual([lost.length - 1, 1]);
   else await send(db, ["FLUSHDB"]);
   while (filesOf(path, ".quarantine").length > 0) await Bun.sleep(20);
-  await db.backup(join(directory.path, "taken"));
+  await db.backup(join(directory.path, "taken"), { encryptionKey: null });
   const keptCount = way === "emptied" ? 0 : KEYS.length - (way === "deleted" ? lost.length : 0);
   expect([...bucket.scanSync()]).toHaveLength(keptCount);
   await bucket.put(lost[0], user(lost[0]));

@@ -35,7 +35,9 @@ test.each([
   const client = new Bun.RedisClient(`redis://${(await db.serve({ client: "127.0.0.1:0" })).client}`);
   expect(await Promise.all(KEYS.map((key) => client.get(key)))).toEqual(KEYS.map(large));
   client.close();
-  expect((await db.backup(join(directory.path, "backup"))).bytes).toBeGreaterThan(KEYS.length * 20_000);
+  expect((await db.backup(join(directory.path, "backup"), { encryptionKey: null })).bytes).toBeGreaterThan(
+    KEYS.length * 20_000,
+  );
 });
 
 test("with compression they go to the tables, which compress them", async () => {

@@ -141,7 +141,7 @@ longTest.each([...atFullScale("plain"), "encrypted"])(
         await reader.bucket("quorum").get("k"),
         await reader.bucket("ledger").get("k", { verify: true }),
       ]).toEqual([1, 1]);
-      expect((await reader.backup(join(directory.path, "backup"))).keys).toBeGreaterThan(2300);
+      expect((await reader.backup(join(directory.path, "backup"), { encryptionKey: null })).keys).toBeGreaterThan(2300);
     });
   },
 );

@@ -89,7 +89,9 @@ longTest("a file that returns after a crash applies once, even if the old hash h
   await served(path, []);
   writeFileSync(file, bytes);
   expect((await served(path, [NEW])).replies).toEqual(["OK"]);
-  expect(await runMain(["restore", saved, "--data", path, "--replace"], "", LOGIN)).toMatchObject({ code: 0 });
+  expect(await runMain(["restore", saved, "--data", path, "--replace", "--users"], "", LOGIN)).toMatchObject({
+    code: 0,
+  });
   writeFileSync(file, bytes);
   const { replies, log } = await served(path, [NEW, LOST]);
   expect(replies).toEqual(["WRONGPASS", "OK"]);

@@ -13,8 +13,10 @@ import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { LocationLock } from "../../tools/backup/locations/location-lock.ts";
 import {
   type Backup,
+  backupName,
   encodeManifest,
   fileName,
+  filesOf,
   newBackupId,
   type Segment,
   segmentName,
@@ -32,11 +34,14 @@ import { bucketOfRow, bucketsIn, clustersFor } from "../../tools/backup/saved-bu
 import { takeBackup } from "../../tools/backup/take-backup.ts";
 import { isPageSpace } from "../../core/companions.ts";
 
+/** Under some lifecycle rules no backup is known to last. The archive then takes one at this interval. */
+const RENEWAL_PAUSE_MS = 3_600_000;
+
 type Content = Pick<Segment, "files" | "unlogged" | "hasCollections" | "clusters">;
 
 export interface Archived {
   readonly segment: Segment;
-  /** The backup with which the archive has begun now. */
+  /** The backup with which the archive has begun now, or which replaces one that expires. */
   readonly backup: Backup | null;
 }
 
@@ -45,6 +50,9 @@ export class Archive {
   readonly #isEnding: boolean;
   /** The last segment that this process wrote. It saves listing the location each time. */
   #last: Segment | null = null;
+  /** The backup that a restore of the last segment was found to begin with. */
+  #base: Backup | null = null;
+  #renewedMs = Number.NEGATIVE_INFINITY;
 
   /** `holdMs`: how long the shards wait for the next segment. `isEnding`: there will be none. */
   constructor(holdMs: number, isEnding: boolean) {
@@ -68,7 +76,26 @@ export class Archive {
     }
     const archived = segment === null ? await this.#begin(run) : { segment, backup: null };
     this.#last = archived.segment;
-    return archived;
+    return segment === null ? archived : { segment, backup: await this.#renewBase(run) };
+  }
+
+  /** Segments cannot be restored without a backup before them. So one that expires before them gets a successor. */
+  async #renewBase(run: Run): Promise<Backup | null> {
+    const { location } = run.task.repository;
+    if (location.willLast === undefined || performance.now() - this.#renewedMs < RENEWAL_PAUSE_MS) return null;
+    const willLast = async (backup: Backup | null): Promise<boolean> => {
+      if (backup?.database !== run.database) return false;
+      // The catalog stands for all files, none of which expires before one that was written with the backup.
+      const names = [backupName(backup.id), ...backup.catalog.flatMap(filesOf).map((file) => fileName(file))];
+      return (await Promise.all(names.map((name) => location.willLast?.(name)))).every(Boolean);
+    };
+    if (await willLast(this.#base)) return null;
+    this.#base = await wholeBackup(run);
+    if (await willLast(this.#base)) return null;
+    await using pin = await Pin.take(run.link, false);
+    this.#base = await takeBackup(run, pin, { id: newBackupId(), names: [], isFull: false });
+    this.#renewedMs = performance.now();
+    return this.#base;
   }
 
   async #begin(run: Run): Promise<Archived> {
@@ -120,11 +147,15 @@ async function noteGap({ link, task }: Run, last: Segment): Promise<void> {
   await outcomeOf(link.command("BACKUP", "RELEASE", last.pin));
 }
 
+function wholeBackup({ task, database }: Run): Promise<Backup | null> {
+  return task.repository.recent((backup) => backup.database === database && backup.isWhole);
+}
+
 /** Null if there is nothing that could be continued. */
-async function lastSegment({ task: { repository, progress }, database }: Run): Promise<Segment | null> {
-  const span = (await repository.spans(database)).at(-1);
-  if (span === undefined) return null;
-  if ((await repository.recent((backup) => backup.database === database && backup.isWhole)) === null) return null;
+async function lastSegment(run: Run): Promise<Segment | null> {
+  const { repository, progress } = run.task;
+  const span = (await repository.spans(run.database)).at(-1);
+  if (span === undefined || (await wholeBackup(run)) === null) return null;
   const segment = await orDamage(repository.segment(span));
   if (!(segment instanceof EnvelopeError)) return segment;
   progress.note(`the archive has a gap: ${segment.message}`);

@@ -3,7 +3,9 @@ import type { Backup } from "../../tools/backup/manifest-format.ts";
 import { ReportedRun, type RunFacts, type RunTask } from "../../tools/backup/reported-run.ts";
 import type { SavedBucket } from "../../tools/backup/saved-buckets.ts";
 import type { Target } from "../../client/target.ts";
-import { outcomeOf } from "../../env/retries.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { Figures } from "../../core/reports/shard-rows.ts";
+import { outcomeOf, withRetries } from "../../env/retries.ts";
 import type { ProgressLine } from "../progress.ts";
 import { ClusterLink } from "../resp/cluster-link.ts";
 import { replyText, textsOf } from "../resp/reply.ts";
@@ -46,6 +48,16 @@ export class Run extends ReportedRun {
 
   async clusters(): Promise<string[]> {
     return replyText(await this.link.command("BACKUP", "CLUSTERS"))!.split(" ");
+  }
+
+  /** Whether any member that answers encrypts its files. */
+  isEncrypted(): Promise<boolean> {
+    return withRetries(this.task, async () => {
+      const { nodes }: Figures = JSON.parse(replyText(await this.link.once(["REPORT", "FIGURES"]))!);
+      const reports = nodes.flatMap(({ report }) => report ?? []);
+      if (reports.length === 0) throw new EnvelopeError("UNAVAILABLE", "no node says whether its files are encrypted");
+      return reports.some(({ encryption }) => encryption !== undefined);
+    });
   }
 
   quorumRows(bucket: string): ReturnType<typeof quorumRows> {

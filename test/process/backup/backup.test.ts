@@ -52,8 +52,8 @@ test("keys, expiry, settings, users and roles arrive in another number of shards
   }
   const login = { ENVELOPEDB_USER: "root", ENVELOPEDB_PASSWORD: "root-password" };
   const again = (...flags) => runMain(["restore", place.path, ...flags, "--target", to.address], "", login);
-  expect((await again()).err).toContain("--replace also replaces the passwords");
-  expect((await again("--replace")).out).toContain("--replace has also replaced the passwords");
+  expect((await again()).err).toContain("--replace deletes them first");
+  expect((await again("--replace", "--users")).out).toContain("--replace has also replaced the passwords");
 });
 
 test("scattered changes cost little, and each backup restores after the others are pruned", async () => {

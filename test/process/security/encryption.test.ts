@@ -231,7 +231,7 @@ test("encrypted backups and archives are incremental, reveal nothing, and need t
   await succeed("backup", "archive", location, ...key, ...target);
   expect(revealing(location)).toEqual([]);
 
-  await db.backup(at("plain-backups"));
+  await db.backup(at("plain-backups"), { encryptionKey: null });
   expect(revealing(at("plain-backups")).length).toBeGreaterThan(1);
   const namesIn = (directory: string): string[] => readdirSync(join(directory, "files"));
   await db.backup(at("other-backups"), { encryptionKey: keyText(2) });
@@ -239,7 +239,7 @@ test("encrypted backups and archives are incremental, reveal nothing, and need t
 
   const before = filesIn(location);
   await expectRefusal(["backup", at("plain-backups"), ...key, ...target], "not encrypted");
-  await expectRefusal(["backup", location, ...target], "no key was given");
+  await expectRefusal(["backup", location, "--plain", ...target], "no key was given");
   for (const words of [
     ["backup", ...target],
     ["backup", "archive", ...target],

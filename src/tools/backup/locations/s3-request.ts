@@ -15,7 +15,7 @@ const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
 const BUFFERED_BYTES_PER_MS = 32;
 
 export interface S3Request {
-  readonly method: "GET" | "PUT" | "DELETE";
+  readonly method: "GET" | "HEAD" | "PUT" | "DELETE";
   /** The bucket, a slash and the key, not escaped. */
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
@@ -24,6 +24,7 @@ export interface S3Request {
 
 export interface S3Answer {
   readonly status: number;
+  readonly headers: Headers;
   readonly body: Uint8Array;
 }
 
@@ -50,7 +51,7 @@ export async function sendToS3(settings: S3Store & S3Keys, request: S3Request, s
       moved(0);
       chunks.push(chunk);
     }
-    return { status: response.status, body: concatBytes(chunks) };
+    return { status: response.status, headers: response.headers, body: concatBytes(chunks) };
   } finally {
     clearTimeout(timer);
     // A refusal may arrive before the upload has ended.
