@@ -7,13 +7,12 @@
  * `wanted` and the tail's position unless it has been delivered. Main thread only.
  */
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
+import { withKeyType } from "../../core/key-types.ts";
 import type { FeedPage, NumberedChange } from "../../record/feed-format.ts";
-import type { ClusterTime } from "../peers/cluster-time.ts";
 import { expiryBy } from "../routing/own-times.ts";
 import type { FeedRead, FeedTail } from "./feed-tail.ts";
 import { tokenField } from "./token-format.ts";
 import type { RunningWatch, WatchedChange, WatchQuery, WatchSink } from "./watching.ts";
-import { withKeyType } from "../../core/key-types.ts";
 
 interface Cursor {
   readonly tail: FeedTail;
@@ -21,6 +20,13 @@ interface Cursor {
   /** The watch is behind while its position is below this. */
   wanted: number;
   read: FeedRead | null;
+}
+
+export interface WatchTime {
+  /** See `ClusterTime`. */
+  readonly aheadMs: number;
+  /** The end of a token that is made now. */
+  tokenEnd(): string;
 }
 
 /** Converts a stamp without arithmetic on big integers. */
@@ -32,7 +38,7 @@ export class Watch implements RunningWatch {
   readonly withPrevious: boolean;
   isStopped = false;
   readonly #sink: WatchSink;
-  readonly #time: Pick<ClusterTime, "aheadMs">;
+  readonly #time: WatchTime;
   readonly #onStop: () => void;
   /** One for each shard of the bucket, from `#firstShard` on. */
   #cursors: readonly Cursor[] = [];
@@ -44,7 +50,7 @@ export class Watch implements RunningWatch {
   /** The watch's changes in the batch of notices that is being read. */
   #offered: NumberedChange[] | null = null;
 
-  constructor(query: WatchQuery, sink: WatchSink, time: Pick<ClusterTime, "aheadMs">, onStop: () => void) {
+  constructor(query: WatchQuery, sink: WatchSink, time: WatchTime, onStop: () => void) {
     this.prefix = query.key;
     this.isExact = !query.isPrefix;
     this.withPrevious = query.withPrevious;
@@ -120,7 +126,7 @@ export class Watch implements RunningWatch {
     const token = this.#tokenPrefix + this.#fields(0, this.#cursors.length);
     if (token === this.#lastToken || this.isStopped || !this.#sink.mayLeave(0)) return;
     this.#lastToken = token;
-    this.#sink.page([], token);
+    this.#sink.page([], token + this.#time.tokenEnd());
   }
 
   #mayDeliver(changes: readonly NumberedChange[] = []): boolean {
@@ -149,7 +155,7 @@ export class Watch implements RunningWatch {
   #deliver(cursor: Cursor, changes: readonly NumberedChange[], through: number): void {
     const at = cursor.tail.shard - this.#firstShard;
     const before = this.#tokenPrefix + this.#fields(0, at);
-    const after = this.#fields(at + 1, this.#cursors.length);
+    const after = this.#fields(at + 1, this.#cursors.length) + this.#time.tokenEnd();
     const page = changes.map((one) => this.#shown(one, before + tokenField(one.sequence) + after));
     cursor.position = through;
     this.#nextCursor = at + 1;

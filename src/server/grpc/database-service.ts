@@ -19,8 +19,8 @@ import {
 import type { Caller } from "../http/calls/caller.ts";
 import { changePages, versionsOf } from "../http/calls/change-calls.ts";
 import { operate, operateAll, type ReadOptions, scanPages } from "../http/calls/key-calls.ts";
+import { entryMessage, fittingParts } from "./entry-message.ts";
 import { operationOf, type ResultMessage, readOptionsOf, resultMessage } from "./proto-operations.ts";
-import { entryMessage } from "./entry-message.ts";
 
 /** Set before a method runs. */
 export const CALLER = createContextKey<Caller | null>(null);
@@ -42,7 +42,7 @@ export const DATABASE_SERVICE = {
 
   async *scan(request, context) {
     for await (const page of scanPages(callerOf(context), { ...request, ...levelOf(request) })) {
-      if (page.length > 0) yield { entries: page.map(entryMessage) };
+      if (page.length > 0) for (const entries of fittingParts(page.map(entryMessage))) yield { entries };
     }
   },
 
@@ -57,16 +57,15 @@ export const DATABASE_SERVICE = {
         keyType: change.keyType ?? "",
         expiresAtMs: BigInt(expiryMs),
       }));
-      yield { changes, token: page.token };
+      for (const part of fittingParts(changes)) yield { changes: part, token: part.at(-1)?.token ?? page.token };
     }
   },
 
   async history({ bucket, key, before, limit }, context) {
     const { versions, more } = await versionsOf(callerOf(context), bucket, key, before || null, limit || undefined);
-    return {
-      versions: versions.map((one) => ({ ...one, timeMs: BigInt(one.timeMs), expiresAtMs: BigInt(one.expiresAtMs) })),
-      more,
-    };
+    const all = versions.map((one) => ({ ...one, timeMs: BigInt(one.timeMs), expiresAtMs: BigInt(one.expiresAtMs) }));
+    const [first = []] = fittingParts(all);
+    return { versions: first, more: more || first.length < all.length };
   },
 
   async add({ bucket, key, value }, context) {

@@ -1,22 +1,23 @@
 /** Reads the feeds of a shard (record/feed-format.ts). Damage throws CORRUPTION. Shard thread. */
-import { willCopy } from "../../core/read-meter.ts";
+
 import type { ReadOf } from "../../bridge/read-request-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { COMPANIONS, companionId } from "../../core/companions.ts";
-import type { Stamp } from "../../core/stamp.ts";
+import { hasPrefix } from "../../core/prefix-index.ts";
+import { willCopy } from "../../core/read-meter.ts";
+import { type Stamp, stampMilliseconds } from "../../core/stamp.ts";
 import {
-  changeKey,
   ChangePart,
+  changeKey,
   decodeChange,
   FEED_PAGE,
   HEAD_KEY,
   type NumberedChange,
 } from "../../record/feed-format.ts";
+import { errorResult, integerResult, NIL, type Result } from "../../record/result.ts";
 import { isVisible } from "../../record/version.ts";
 import type { VersionStore } from "../store/version-store.ts";
-import { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { hasPrefix } from "../../core/prefix-index.ts";
-import { errorResult, type Result } from "../../record/result.ts";
 
 const READER = new ByteReader("CORRUPTION", "a change feed");
 
@@ -35,6 +36,14 @@ export function headOf(store: VersionStore, bucket: number): number {
 /** Identifies a feed by the stamp at which it was switched on. */
 export function epochOf({ high, low }: Stamp): number {
   return (high ^ low) >>> 0;
+}
+
+/** Throws CORRUPTION. */
+export function readChangeTime(store: VersionStore, { bucket, sequence }: ReadOf<"changeTime">, nowMs: number): Result {
+  const found = findInFeed(store, bucket, changeKey(sequence, ChangePart.record), nowMs);
+  if (found === null) return NIL;
+  const { stampHigh, stampLow } = decodeChange(found);
+  return integerResult(stampMilliseconds(stampHigh, stampLow));
 }
 
 // Reads one bounded page of a feed, for a watch that begins or has fallen behind.

@@ -5,8 +5,8 @@
  *
  * Healthy replicas get equal hashes, because a page is read between two commands and depends only on what a command
  * could see there: the newest version of each key, if it is a value that has not expired by the command's stamp.
- * Stamps, older versions, tombstones, fenced buckets and derived companions are left out. Only the end of a page may
- * differ, because the removed keys that a replica still stores count towards its limit.
+ * Stamps, older versions, tombstones, fenced buckets, derived companions and seen pages are left out. Only the end of
+ * a page may differ, because the removed keys that a replica still stores count towards its limit.
  *
  * Neither command writes a version, and their results do not depend on the data. Shard thread.
  */
@@ -15,8 +15,10 @@ import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { HASH_BYTES, sha256 } from "../../core/bytes/sha256.ts";
-import { companionKindOf, isUserBucket, owningBucket } from "../../core/companions.ts";
+import { companionKindOf, isPageSpace, isUserBucket, owningBucket } from "../../core/companions.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
+import { ID_BYTES, isSeenPage, u40At } from "../../record/collections/page-format.ts";
+import { MODIFIER_WITHOUT_SEEN } from "../../record/command-format.ts";
 import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
 import {
   addHash,
@@ -32,8 +34,8 @@ import {
 import { isCollection, isVisible, type VersionCursor } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { CompanionWrites } from "../companion-writes.ts";
-import { NEIGHBOURS_MAX, passKey } from "../store/key-range.ts";
 import { noteDifferentPages } from "../page-damage.ts";
+import { NEIGHBOURS_MAX, passKey } from "../store/key-range.ts";
 
 /** The limits of a page, which keep it to one or two milliseconds. */
 const KEYS_MAX = 1024;
@@ -100,7 +102,9 @@ export class ComparedPages {
 }
 
 /** Throws CORRUPTION. */
-function hashPage({ store, fences, nowMs }: CommandContext, { from, to, isWide, isListed }: HashPage): HashedPage {
+function hashPage(context: CommandContext, { from, to, isWide, isListed }: HashPage): HashedPage {
+  const { store, fences, nowMs, command } = context;
+  const skipsSeen = (command.modifiers & MODIFIER_WITHOUT_SEEN) !== 0;
   const scale = isWide ? 2 : 1;
   const parts: PagePart[] = [];
   let keyCount = 0;
@@ -118,7 +122,8 @@ function hashPage({ store, fences, nowMs }: CommandContext, { from, to, isWide, 
       moveCount += NEIGHBOURS_MAX;
       continue;
     }
-    if (isVisible(cursor.kind, cursor.expiryMs, nowMs)) {
+    const isSkipped = skipsSeen && isPageSpace(bucket) && isSeenPage(u40At(key, ID_BYTES));
+    if (!isSkipped && isVisible(cursor.kind, cursor.expiryMs, nowMs)) {
       const isFull = keyCount >= KEYS_MAX * scale || byteCount >= BYTES_MAX * scale;
       if (isFull || parts.length >= BUCKETS_MAX * scale) return { parts, next: { bucket, key } };
       if (parts.at(-1)?.bucket !== bucket) parts.push(emptyPart(bucket));

@@ -1,5 +1,5 @@
 /** Follows every head in a replica to its pages, and finds the pages that no head reaches. */
-import { bytesOfString, byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { byteString, bytesOfString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { pageSpaceOf } from "../../core/companions.ts";
@@ -54,9 +54,10 @@ export function surveyPages(reader: ShardReader, buckets: readonly number[]): Su
         if (pages.delete(name)) sum(page!.bytes, page!.stampLow);
         return page?.bytes;
       });
-      for (const [name, { bytes, stampLow }] of keys.keyType === "stream" ? pages : []) {
+      for (const name of keys.keyType === "stream" ? pages.keys() : []) {
         const { id, number } = decodePageKey(bytesOfString(name));
-        if (id === head.id && isSeenPage(number) && pages.delete(name)) sum(bytes, stampLow);
+        // A damaged replica may have skipped a seen page, so it is not summed.
+        if (id === head.id && isSeenPage(number)) pages.delete(name);
       }
       if (fault !== null) survey.fault ??= `the ${keys.keyType} ${byteString(keys.key)} of bucket ${bucket} ${fault}`;
     }

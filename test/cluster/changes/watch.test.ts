@@ -101,10 +101,10 @@ test("bad tokens are refused with their reason", async () => {
   for (const [since, reason] of [
     ["", "not the token"],
     [`${own}!`, "not the token"],
-    [`${own}-0`, "another cluster"],
+    [own.replace(".", "-0."), "another cluster"],
     [foreign, "another cluster"],
     [ofOtherBucket, "another cluster or bucket"],
-    [own.replace(/0$/, "1"), "from the future"],
+    [own.replace("0.", "1."), "from the future"],
   ]) {
     expect(await failureOf(bucket.watch("k", { since }))).toMatch(new RegExp(`^INVALID_ARGUMENT .*${reason}`));
   }

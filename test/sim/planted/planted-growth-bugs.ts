@@ -100,7 +100,7 @@ export const PLANTED_GROWTH_BUGS = {
   "a power cut loses an unsynced copy": bug(
     100,
     "cluster/routing/dispatcher",
-    "new Write().set(type, rangeOf(key), rangeOf(value)).copy()",
-    "Object.assign(new Write().set(type, rangeOf(key), rangeOf(value)).copy(), type === 52 && { durability: 0xffff })",
+    "new Write().set(type, rangeOf(key), rangeOf(value), modifiers).copy()",
+    "Object.assign(new Write().set(type, rangeOf(key), rangeOf(value), modifiers).copy(), type === 52 && { durability: 0xffff })",
   ),
 };

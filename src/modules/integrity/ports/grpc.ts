@@ -3,6 +3,7 @@ import type * as proto from "../../../../packaging/generated/envelopedb_pb.js";
 import { EMPTY_BYTES, text } from "../../../core/bytes/bytes.ts";
 import { invalidArgument } from "../../../core/errors.ts";
 import type { CallerOf, Methods } from "../../../server/grpc/database-service.ts";
+import { fittingParts } from "../../../server/grpc/entry-message.ts";
 import type { Caller } from "../../../server/http/calls/caller.ts";
 import type { RequestOf } from "../../../wire/binary-request-format.ts";
 import { documentOf, ledgerOf, pagesOf } from "./http-calls.ts";
@@ -27,7 +28,8 @@ export function integrityMethods(callerOf: CallerOf): IntegrityMethods {
 
     async *ledgerRecords(request, context) {
       for await (const { records } of pagesOf(callerOf(context), { type: "records", ...walkOf(request) }))
-        yield { records: records.map((one) => ({ ...one, number: BigInt(one.number), timeMs: BigInt(one.timeMs) })) };
+        for (const part of fittingParts(records))
+          yield { records: part.map((one) => ({ ...one, number: BigInt(one.number), timeMs: BigInt(one.timeMs) })) };
     },
 
     async *ledgerBlocks(request, context) {
