@@ -30,7 +30,7 @@ interface Common {
   readonly before?: readonly Exchange[];
   /** It runs after the measurement, and gets all requests that were made. */
   readonly after: (turns: readonly Turn[]) => readonly Exchange[];
-  /** It gets a unique index on this field, in every set-up. */
+  /** It gets a unique index on the numbers in this field, in every set-up. */
   readonly unique?: string;
   /** Further buckets with the settings of the set-up. */
   readonly buckets?: readonly string[];
@@ -301,12 +301,12 @@ export const LOADS: Record<string, Load> = {
     isHeavy: true,
     // A single round mostly measures at which of its requests the node begins to share its turns among the buckets.
     crowdRounds: 3,
-    unique: "email",
+    unique: "phone",
     before: QUEUES,
-    call: (db, { key }, attempted) =>
+    call: (db, { key, serial }, attempted) =>
       db.transaction(async (tx) => {
         attempted();
-        await tx.bucket(BUCKET).put(key, { email: `${key}@example.org` });
+        await tx.bucket(BUCKET).put(key, { phone: serial });
         await tx.queue("jobs").add(key);
         return undefined;
       }),
