@@ -98,7 +98,7 @@ test("--clear deletes nothing if the running members would not take the member b
 
   const login = { ENVELOPEDB_USER: "root", ENVELOPEDB_PASSWORD: "a-long-password" };
   const { out } = start(["node", String(base + 2), "--base-port", String(base), "--clear"], login);
-  await out.until(/ready[^]*ready/);
+  await out.until(/ready.*ready/s);
   const read = ["cli", "-t", `127.0.0.1:${base + 2}`, "-c", "GET a"];
   await until(async () => (await runMain(read, "", login)).out === "1\n");
 });

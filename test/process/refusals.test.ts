@@ -23,7 +23,6 @@ import { TestCluster } from "./test-cluster.ts";
 import { until } from "../until.ts";
 
 const EXIT_FAILED = 1;
-const EXIT_USAGE = 2;
 const WRITES = 300;
 const WRITES_TOGETHER = 20;
 const VALUE = "v".repeat(1000);

@@ -143,6 +143,7 @@ test("a reset works on a single node after a crash, and not on a member without 
   expect(await reset(0)).toMatchObject({ code: 0 });
   await cluster.restart(0);
   expect(await said(0, NEW)).toBe("OK");
+  await said(0, NEW, `MEMBER ADD n2 ${cluster.peerAddressOf(1)}`);
   await cluster.restart(1);
   await cluster.kill(1);
   expect((await reset(1)).err).toContain("shard 0 holds the users, and n2 has no full replica of it");
