@@ -110,6 +110,19 @@ test.each([
   expect(findingsOf(now)).toEqual([expect.stringMatching(finding)]);
 });
 
+test("the advice for a member that is down begins with the state of the data, if all shards have a leader", () => {
+  const adviceWith = (leaders: string[], voters = NAMES): string => {
+    const now = figuresAt(1000, leaders);
+    Object.assign(now.nodes[2], { report: null, problem: "unreachable" });
+    for (const { report } of now.nodes.slice(0, 2)) report.shards[1].voters = voters;
+    return diagnose(null, now)[0].findings[0].advice;
+  };
+  const available = "All data is available. One more failure can stop the reads and writes";
+  expect(adviceWith(["n1", "n2"])).toStartWith(`${available} until a node is back. Start n3`);
+  expect(adviceWith(["n1", "n2"], [...NAMES, "n4", "n5"])).toStartWith(`${available} of shard 0 until`);
+  expect(adviceWith(["n1", "n3"])).toStartWith("Start n3");
+});
+
 test("a member that is far behind is an error only if it does not catch up, whichever node knows that", () => {
   const now = figuresAt(1000);
   now.nodes[1].report.shards[1].lags = [{ name: "n3", entries: 20_000 }];
