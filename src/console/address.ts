@@ -3,9 +3,10 @@ import { useEffect, useState } from "preact/hooks";
 import type { Session } from "./api.ts";
 import type { Live } from "./live.ts";
 
-export type Query = Readonly<
-  Partial<Record<"bucket" | "prefix" | "key" | "queue" | "state" | "shard" | "node", string | undefined>>
->;
+type FindParameter = "where" | "orderBy" | "index" | "reverse" | "scan";
+type Parameter = "bucket" | "prefix" | "key" | "queue" | "state" | "shard" | "node" | FindParameter;
+
+export type Query = Readonly<Partial<Record<Parameter, string | undefined>>>;
 
 interface Address {
   readonly page: string;

@@ -1,5 +1,6 @@
 /** Requests of the console to the REST interface of the node that served it. */
 import type { ShownSettings } from "../core/bucket-settings.ts";
+import { globMatches } from "../core/text/glob.ts";
 
 const TIMEOUT_MS = 30_000;
 
@@ -31,7 +32,32 @@ export class ApiError extends Error {
 }
 
 /** main.tsx keeps it current. */
-export const login = { csrfToken: "", grants: [] as readonly Grant[], onEnded: (): void => undefined };
+export const login = {
+  csrfToken: "",
+  grants: [] as Session["grants"],
+  limits: null as Session["limits"],
+  onEnded: (): void => undefined,
+};
+
+/** Replies have bytes in one of two fields. */
+export function bytesOf(text: string | undefined, base64: string | undefined): Uint8Array {
+  return base64 === undefined
+    ? new TextEncoder().encode(text)
+    : Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0));
+}
+
+/**
+ * Whether the user has a right on a key, by default on the whole bucket. A null `bucket` or `key` stands for at least
+ * one. Pages offer only what the node will allow, because each refused request is a line of the audit log.
+ */
+export function may(right: string, bucket: string | null, key: Uint8Array | null = new Uint8Array(0)): boolean {
+  const encoder = new TextEncoder();
+  const allows = (grant: Grant): boolean =>
+    grant.rights.includes(right) &&
+    (key === null || bytesOf(grant.prefix, grant.prefixBase64).every((byte, i) => byte === key[i])) &&
+    (bucket === null || grant.bucket === bucket || globMatches(encoder.encode(grant.bucket), encoder.encode(bucket)));
+  return login.grants.some(allows) && (login.limits?.some(allows) ?? true);
+}
 
 interface Sent {
   readonly body?: BodyInit;

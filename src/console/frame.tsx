@@ -82,7 +82,7 @@ const HEALTH_TONES = { healthy: "good", degraded: "warn", unavailable: "bad" } a
 
 interface FrameProps {
   readonly session: Session;
-  readonly onLogOut: () => void;
+  readonly onLogOut: () => Promise<unknown>;
 }
 
 export function Frame(props: FrameProps): VNode {
@@ -98,9 +98,16 @@ export function Frame(props: FrameProps): VNode {
     scrollTo(0, 0);
   }, [title]);
   useEffect(() => forgetCommands, []);
+  const [logoutError, setLogoutError] = useState<Error>();
+  const logOut = (): Promise<unknown> =>
+    props
+      .onLogOut()
+      .catch((cause) =>
+        setLogoutError(new Error(`The logout failed, so you may still be logged in. ${cause.message}`)),
+      );
   return (
     <div class="frame">
-      <Sidebar {...props} page={page} hasRing={hasRing} onSkip={() => heading.current?.focus()} />
+      <Sidebar {...props} onLogOut={logOut} page={page} hasRing={hasRing} onSkip={() => heading.current?.focus()} />
       <main>
         <div class="page-head">
           <div>
@@ -131,6 +138,7 @@ export function Frame(props: FrameProps): VNode {
           live && <Page live={live} query={query} session={props.session} />
         )}
         <div class="toast">
+          <Failure error={logoutError} />
           {live && error instanceof ApiError && SILENT_STATUSES.includes(error.status) ? (
             <LostNode figures={live.figures} />
           ) : (

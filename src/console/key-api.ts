@@ -2,7 +2,7 @@
 import type { CollectionType } from "../core/key-types.ts";
 import { showKey, typedKey } from "../core/text/shown-bytes.ts";
 import { type CallReply, type MemberSource, TYPE_VIEWS } from "../tools/diagnostics/member-pages.ts";
-import { ApiError, bucketPath, getLines, request, send } from "./api.ts";
+import { ApiError, bucketPath, bytesOf, getLines, request, send } from "./api.ts";
 import { isGroup, type Level, readLevel } from "./key-levels.ts";
 
 export interface KeyPlace {
@@ -44,13 +44,6 @@ export function base64Of(name: string): string {
 
 function encoded(name: string): string {
   return base64Of(name).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "") || "=";
-}
-
-/** Replies have bytes in one of two fields. */
-export function bytesOf(text: string | undefined, base64: string | undefined): Uint8Array {
-  return base64 === undefined
-    ? new TextEncoder().encode(text)
-    : Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0));
 }
 
 export function keyPath({ bucket, name }: KeyPlace, part = ""): string {

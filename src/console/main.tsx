@@ -24,9 +24,10 @@ function Console(): VNode {
     );
   login.csrfToken = session.csrfToken ?? "";
   login.grants = session.grants;
+  login.limits = session.limits;
   login.onEnded = reload;
   if (session.loginRequired && session.user === null) return <Login onDone={reload} />;
-  return <Frame key={session.user} session={session} onLogOut={() => send("DELETE", "session").then(reload, reload)} />;
+  return <Frame key={session.user} session={session} onLogOut={() => send("DELETE", "session").finally(reload)} />;
 }
 
 function Login({ onDone }: { readonly onDone: () => void }): VNode {

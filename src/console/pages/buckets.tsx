@@ -13,8 +13,18 @@ import { UNCONFIRMED_RISK } from "../../core/reports/quorum-report.ts";
 import { showBytes, showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { link, type PageProps } from "../address.ts";
-import { type Bucket, bucketPath, get, isSpareBucket, listBuckets, send } from "../api.ts";
-import { Button, Choice, DialogButton, Field, millisecondsOf, numberOf, textOf } from "../parts/forms.tsx";
+import { type Bucket, bucketPath, get, isSpareBucket, listBuckets, may, send } from "../api.ts";
+import {
+  Button,
+  Choice,
+  confirmedBy,
+  DialogButton,
+  Field,
+  millisecondsOf,
+  newNameIn,
+  numberOf,
+  textOf,
+} from "../parts/forms.tsx";
 import { Badge, Card, NameLink, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
@@ -40,7 +50,7 @@ export function BucketsPage({ live: { figures } }: PageProps): VNode {
   const growth = useGrowth(revision, buckets.reload);
   const [showsSpare, setShowsSpare] = useState(false);
   const create = (form: FormData): Promise<void> =>
-    send("POST", "buckets", { name: textOf(form, "name"), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
+    send("POST", "buckets", { name: newNameIn(form), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
   const columns: readonly Column<Bucket>[] = [
     ["Bucket", 7.5, (bucket) => <NameLink text={bucket.name} href={contentLink(bucket)} />],
     ["Kind", 6, (bucket) => <Badge tone={kindOf(bucket) === "plain" ? "plain" : "accent"}>{kindOf(bucket)}</Badge>],
@@ -53,10 +63,12 @@ export function BucketsPage({ live: { figures } }: PageProps): VNode {
   const aside = (
     <>
       <Button onClick={() => setShowsSpare(!showsSpare)}>{showsSpare ? "Hide" : "Show"} buckets 1 to 15</Button>
-      <DialogButton label="New bucket" action="Create" tone="primary" submit={create}>
-        <Field label="Name" name="name" required />
-        <NewBucketFields />
-      </DialogButton>
+      {may("admin", null) && (
+        <DialogButton label="New bucket" action="Create" tone="primary" submit={create}>
+          <Field label="Name" name="name" required />
+          <NewBucketFields />
+        </DialogButton>
+      )}
     </>
   );
   return (
@@ -134,32 +146,30 @@ function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onCha
   const path = bucketPath(bucket.name);
   const isLedger = bucket.integrity === "ledger";
   const isQuorum = bucket.consistency === "quorum";
-  const removal = (action: string, run: () => Promise<unknown>): VNode => {
-    const submit = async (form: FormData): Promise<void> => {
-      if (textOf(form, "name") !== name) throw new Error("This is not the name of the bucket.");
-      await run().then(onChange);
-    };
-    return (
-      <DialogButton label={action} title={`${action} the bucket ${name}?`} tone="danger" submit={submit}>
-        <Field
-          label="Name of the bucket"
-          name="name"
-          hint={`${isLedger ? "This is a ledger: its records and proofs" : "All its keys"} are removed. This cannot be undone.${isQuorum ? ` ${UNCONFIRMED_RISK}` : ""}`}
-          required
-        />
-      </DialogButton>
+  const hint = `${isLedger ? "This is a ledger: its records and proofs" : "All its keys"} are removed. This cannot be undone.${isQuorum ? ` ${UNCONFIRMED_RISK}` : ""}`;
+  const removal = (action: string, run: () => Promise<unknown>): VNode | false =>
+    may("admin", bucket.name) && (
+      <DialogButton
+        label={action}
+        title={`${action} the bucket ${name}?`}
+        {...confirmedBy(name, { hint }, () => run().then(onChange))}
+      />
     );
+  const rows = settingsOf(bucket.consistency, CHANGEABLE_SETTINGS).filter(({ right }) =>
+    may(right, right === "cluster" ? "*" : bucket.name),
+  );
+  const save = async (form: FormData): Promise<void> => {
+    const changes = changesIn(form, rows, { ...bucket });
+    if (Object.keys(changes).length > 0) await send("PATCH", path, changes);
+    onChange();
   };
   return (
     <>
-      <DialogButton
-        label="Settings"
-        title={`Settings of ${name}`}
-        action="Save"
-        submit={(form) => send("PATCH", path, changesIn(form, CHANGEABLE_SETTINGS, { ...bucket })).then(onChange)}
-      >
-        <SettingFields rows={settingsOf(bucket.consistency, CHANGEABLE_SETTINGS)} shown={{ ...bucket }} />
-      </DialogButton>
+      {rows.length > 0 && (
+        <DialogButton label="Settings" title={`Settings of ${name}`} action="Save" submit={save}>
+          <SettingFields rows={rows} shown={{ ...bucket }} />
+        </DialogButton>
+      )}
       {!isLedger && removal("Empty", () => send("POST", `${path}/empty`))}
       {name !== "0" &&
         !isSpareBucket(name) &&

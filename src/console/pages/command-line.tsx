@@ -9,9 +9,9 @@ import { ReplyReader } from "../../cli/resp/reply-reader.ts";
 import { visibleLines, visibleText } from "../../core/text/visible-text.ts";
 import { chosenBucket, go, type PageProps } from "../address.ts";
 import { get, listBuckets, send } from "../api.ts";
-import { type CommandHelp, complete } from "../completion.ts";
+import { type CommandHelp, complete, type Removal, removalIn } from "../completion.ts";
 import { BucketChoice } from "../parts/bucket-choice.tsx";
-import { Button } from "../parts/forms.tsx";
+import { Button, confirmedBy, Dialog } from "../parts/forms.tsx";
 import { whenLoaded } from "../parts/layout.tsx";
 import { useLoaded } from "../use-loaded.ts";
 
@@ -37,6 +37,7 @@ export function forgetCommands(): void {
 
 export function CommandLinePage({ query }: PageProps): VNode {
   const [entries, setEntries] = useState(kept.entries);
+  const [asked, setAsked] = useState<Pick<ConfirmationProps, "removal" | "run"> | null>(null);
   const commands = useLoaded("commands", () => get<{ commands: CommandHelp[] }>(PATH));
   const buckets = useLoaded("buckets", listBuckets, { revision: entries.at(-1)?.id ?? -1 });
   const names = buckets.data?.map(({ name }) => name) ?? [];
@@ -54,6 +55,11 @@ export function CommandLinePage({ query }: PageProps): VNode {
     show([...kept.entries, { id: kept.nextId++, bucket, line, ...outcome }]);
     // With the bucket in the address, the next command does not run in another one if this one is dropped.
     if (selected !== query.bucket) go("commands", { bucket: selected });
+  };
+  const enter = async (line: string): Promise<void> => {
+    const removal = removalIn(line, bucket);
+    if (removal === null) await run(line);
+    else setAsked({ removal, run: () => run(line) });
   };
   // Without the buckets, a command could run in another one than the user expects.
   return whenLoaded(buckets.data === undefined ? { ...buckets, data: undefined } : commands, ({ commands: all }) => (
@@ -74,10 +80,35 @@ export function CommandLinePage({ query }: PageProps): VNode {
             </div>
           ))}
         </div>
-        <Prompt commands={all} run={run} />
+        <Prompt commands={all} run={enter} />
       </div>
+      {asked && <Confirmation {...asked} onClose={() => setAsked(null)} />}
     </>
   ));
+}
+
+interface ConfirmationProps {
+  readonly removal: Removal;
+  readonly run: () => Promise<void>;
+  readonly onClose: () => void;
+}
+
+function Confirmation({ removal: { action, bucket }, run, onClose }: ConfirmationProps): VNode {
+  const name = bucket === null ? null : visibleText(bucket);
+  const hint = "This cannot be undone.";
+  const form =
+    name === null
+      ? confirmedBy(
+          "FLUSHALL",
+          {
+            label: "Name of the command",
+            hint: `Type FLUSHALL. The keys of all buckets except ledgers are removed. ${hint}`,
+          },
+          run,
+        )
+      : confirmedBy(name, { hint: `All its keys are removed. ${hint}` }, run);
+  const title = `${action} ${name === null ? "all buckets" : `the bucket ${name}`}?`;
+  return <Dialog label={action} title={title} onClose={onClose} {...form} />;
 }
 
 async function outcomeOf(

@@ -2,22 +2,23 @@
 import { supports } from "../../core/bucket-kinds.ts";
 import { labelOf } from "../key-levels.ts";
 import type { VNode } from "preact";
-import { useMemo, useState } from "preact/hooks";
+import { useMemo, useRef, useState } from "preact/hooks";
 import { showCount, UNKNOWN } from "../../core/text/quantities.ts";
 import { showKey } from "../../core/text/shown-bytes.ts";
 import { visibleJson, visibleText } from "../../core/text/visible-text.ts";
-import { chosenBucket, link, type PageProps } from "../address.ts";
-import { bucketPath, get, listBuckets, request, send, textOfAnswer } from "../api.ts";
+import { chosenBucket, go, link, type PageProps } from "../address.ts";
+import { ApiError, bucketPath, bytesOf, get, listBuckets, may, request, send, textOfAnswer } from "../api.ts";
 import { fieldColumns, type FieldRow, fieldsByName } from "../json-fields.ts";
-import { bytesOf } from "../key-api.ts";
 import { POLL_MS } from "../live.ts";
 import { BucketChoice } from "../parts/bucket-choice.tsx";
-import { Button, Check, Choice, DialogButton, Field, Form, textOf } from "../parts/forms.tsx";
+import { Button, Check, Choice, DialogButton, Field, Form, newNameIn, textOf } from "../parts/forms.tsx";
 import { Badge, Bar, BoldName, Card, Name, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
+import { fieldsNamedIn, inWordsOfPage, unknownFieldText } from "../query-fields.ts";
 import { type Loaded, useLoaded } from "../use-loaded.ts";
 
 const PAGE_ENTRIES = 25;
+const SAMPLED_VALUES = 100;
 const SHOWN_LENGTH_MAX = 300;
 /** In rem. A letter takes about half of one. */
 const COLUMN_WIDTH_MIN = 4;
@@ -28,7 +29,7 @@ const TONES = { building: "warn", ready: "good", failed: "bad" } as const;
 
 interface Index {
   readonly name: string;
-  readonly fields: readonly { readonly name: string; readonly type: string }[];
+  readonly fields: readonly { readonly name: string; readonly path: string; readonly type: string }[];
   readonly unique: boolean;
   readonly state: keyof typeof TONES;
   readonly keysRead: number;
@@ -63,28 +64,39 @@ export function FindPage({ query }: PageProps): VNode {
         <div class="toolbar">
           <BucketChoice page="find" bucket={bucket} names={names} />
         </div>
-        <BucketFind key={bucket} bucket={bucket} />
+        <BucketFind key={bucket} bucket={bucket} address={query} />
       </>
     );
   });
 }
 
-function BucketFind({ bucket }: { readonly bucket: string }): VNode {
+interface QueryProps {
+  readonly bucket: string;
+  /** The query is in the address, so that Back returns to it. */
+  readonly address: PageProps["query"];
+}
+
+function BucketFind({ bucket, address }: QueryProps): VNode {
   const path = `${bucketPath(bucket)}/indexes`;
   const loaded = useLoaded(bucket, () => get<{ indexes: Index[] }>(path), { everyMs: POLL_MS });
   return (
     <>
-      <IndexList path={path} loaded={loaded} />
-      <QueryBox bucket={bucket} indexNames={loaded.data?.indexes.map(({ name }) => name) ?? []} />
+      <IndexList path={path} loaded={loaded} mayChange={may("admin", bucket)} />
+      <QueryBox bucket={bucket} address={address} indexes={loaded.data?.indexes ?? []} />
     </>
   );
 }
 
-function IndexList({ path, loaded }: { readonly path: string; readonly loaded: Loaded<{ indexes: Index[] }> }): VNode {
+function IndexList(props: {
+  readonly path: string;
+  readonly loaded: Loaded<{ indexes: Index[] }>;
+  readonly mayChange: boolean;
+}): VNode {
+  const { path, loaded, mayChange } = props;
   const pathOf = (name: string): string => `${path}/${encodeURIComponent(name)}`;
   const create = async (form: FormData): Promise<void> => {
     const fields = JSON.parse(jsonIn(form, "fields"));
-    await send("PUT", pathOf(textOf(form, "name")), { fields, unique: form.has("unique") });
+    await send("PUT", pathOf(newNameIn(form)), { fields, unique: form.has("unique") });
     loaded.reload();
   };
   const drop = (name: string): VNode => (
@@ -104,7 +116,7 @@ function IndexList({ path, loaded }: { readonly path: string; readonly loaded: L
     ["Fields", 16, ({ fields, unique }) => <Name text={fieldsText(fields) + (unique ? " (unique)" : "")} />, "wrap"],
     ["State", 6, ({ state }) => <Badge tone={TONES[state]}>{state}</Badge>],
     ["Build", 16, progressOf, "wrap"],
-    ["Actions", 5, ({ name }) => drop(name), "actions"],
+    ...(mayChange ? [["Actions", 5, ({ name }: Index) => drop(name), "actions"] as const] : []),
   ];
   const button = (
     <DialogButton label="New index" action="Create" tone="primary" submit={create}>
@@ -120,7 +132,7 @@ function IndexList({ path, loaded }: { readonly path: string; readonly loaded: L
     </DialogButton>
   );
   return (
-    <Card title="Indexes" aside={button}>
+    <Card title="Indexes" aside={mayChange && button}>
       {whenLoaded(loaded, ({ indexes }) => (
         <Table
           label="Indexes"
@@ -164,50 +176,108 @@ function jsonIn(form: FormData, name: string): string {
   return text;
 }
 
-function QueryBox({ bucket, indexNames }: { readonly bucket: string; readonly indexNames: readonly string[] }): VNode {
-  const [query, setQuery] = useState<Query & { readonly run: number }>();
+function QueryBox({ bucket, address, indexes }: QueryProps & { readonly indexes: readonly Index[] }): VNode {
+  const { where, orderBy, index, reverse, scan } = address;
+  const shown = link("find", address);
+  const [run, setRun] = useState(0);
+  // The fields are filled anew for an address that did not come from them. Otherwise they keep the focus.
+  const { current: fields } = useRef({ shown, submitted: "", revision: 0 });
+  if (shown !== fields.shown)
+    Object.assign(fields, { shown, submitted: "", revision: fields.revision + Number(shown !== fields.submitted) });
   const submit = async (form: FormData): Promise<void> => {
-    const order = { orderBy: textOf(form, "orderBy").trim() || undefined, reverse: form.has("reverse") };
-    const index = textOf(form, "index") || undefined;
-    setQuery({ where: jsonIn(form, "where"), scan: form.has("scan"), index, order, run: (query?.run ?? 0) + 1 });
+    const next = {
+      bucket,
+      where: jsonIn(form, "where"),
+      orderBy: textOf(form, "orderBy").trim() || undefined,
+      index: textOf(form, "index") || undefined,
+      reverse: form.has("reverse") ? "1" : undefined,
+      scan: form.has("scan") ? "1" : undefined,
+    };
+    if (link("find", next) === shown) return setRun(run + 1);
+    fields.submitted = link("find", next);
+    go("find", next);
   };
   const checks = (
     <>
-      <Check name="reverse" value="Descending" isOn={false} />
-      <Check name="scan" value="Read all keys if no index fits" isOn={false} />
+      <Check name="reverse" value="Descending" isOn={reverse === "1"} />
+      <Check name="scan" value="Read all keys if no index fits" isOn={scan === "1"} />
     </>
   );
+  const query = where && { where, scan: scan === "1", index, order: { orderBy, reverse: reverse === "1" } };
   return (
     <>
       <Card title="Query">
-        <Form action="Find" submit={submit} other={checks}>
-          <Field label="Where" name="where" placeholder='{"country": "AT", "population": {"gte": 50000}}' />
-          <Field label="Order by" name="orderBy" />
+        <Form key={fields.revision} action="Find" submit={submit} other={checks}>
+          <Field
+            label="Where"
+            name="where"
+            defaultValue={where ?? ""}
+            placeholder='{"country": "AT", "population": {"gte": 50000}}'
+          />
+          <Field label="Order by" name="orderBy" defaultValue={orderBy ?? ""} />
           <Choice
             label="Use index"
             name="index"
-            value={ANY_INDEX}
-            options={[ANY_INDEX, ...indexNames]}
+            value={index ?? ANY_INDEX}
+            options={[...new Set([ANY_INDEX, ...indexes.map(({ name }) => name), index ?? ANY_INDEX])]}
             emptyText="the one that fits best"
           />
         </Form>
       </Card>
-      {query && <Results key={query.run} bucket={bucket} query={query} />}
+      {query && <Results key={`${run} ${shown}`} bucket={bucket} query={query} indexes={indexes} />}
     </>
   );
 }
 
-function Results({ bucket, query }: { readonly bucket: string; readonly query: Query }): VNode {
-  const ask = async <Reply,>(route: string, options: object): Promise<Reply> => {
-    const body = `{"where":${query.where},${JSON.stringify({ scan: query.scan, index: query.index, ...options }).slice(1)}`;
-    const headers = { "content-type": "application/json" };
-    return JSON.parse(textOfAnswer(await request("POST", `${bucketPath(bucket)}/${route}`, { body, headers })));
+async function find(bucket: string, where: string, options: object): Promise<Found> {
+  const body = `{"where":${where},${JSON.stringify(options).slice(1)}`;
+  const headers = { "content-type": "application/json" };
+  return JSON.parse(textOfAnswer(await request("POST", `${bucketPath(bucket)}/find`, { body, headers })));
+}
+
+interface ResultsProps {
+  readonly bucket: string;
+  readonly query: Query;
+  readonly indexes: readonly Index[];
+}
+
+/** A query that finds nothing, or has no index, fails with the name of a field that the values seem to lack. */
+async function loadPage({ bucket, query, indexes }: ResultsProps, after: string | undefined): Promise<Found> {
+  const { where, scan, index, order } = query;
+  const explain = async (otherwise: string): Promise<void> => {
+    // An index may have a name of its own for a field.
+    const aliases = indexes.flatMap(({ fields }) =>
+      fields.flatMap(({ name, path }) => (path === `$.${name}` ? [] : name)),
+    );
+    const named = [...fieldsNamedIn(JSON.parse(where)), ...(order.orderBy === undefined ? [] : [order.orderBy])];
+    if (named.length === 0) return;
+    // Without a sample, the answer to the query stands.
+    const sample = await find(bucket, "{}", { limit: SAMPLED_VALUES }).catch(() => null);
+    if (sample === null) return;
+    const isComplete = sample.cursor === null;
+    const values = sample.entries.map(({ value = "" }) => value);
+    const text = unknownFieldText(
+      named.filter((name) => !aliases.includes(name)),
+      { values, isComplete },
+    );
+    if (text !== null) throw new Error(isComplete ? text : `${text}\nIf it is right: ${otherwise}`);
   };
+  const found = await find(bucket, where, { scan, index, ...order, limit: PAGE_ENTRIES, after }).catch(
+    async (cause) => {
+      if (!(cause instanceof ApiError) || cause.status !== 404) throw cause;
+      await explain(inWordsOfPage(cause.message));
+      throw new Error(inWordsOfPage(cause.message));
+    },
+  );
+  if (after === undefined && found.entries.length === 0 && found.cursor === null) await explain("no value matches.");
+  return found;
+}
+
+function Results(props: ResultsProps): VNode {
+  const { bucket, query } = props;
   // The cursor of each earlier page.
   const [passed, setPassed] = useState<readonly string[]>([]);
-  const page = useLoaded(String(passed.length), () =>
-    ask<Found>("find", { ...query.order, limit: PAGE_ENTRIES, after: passed.at(-1) }),
-  );
+  const page = useLoaded(String(passed.length), () => loadPage(props, passed.at(-1)));
   const { cursor = null, index } = page.data ?? {};
   const used = index === null ? "no index was used" : `index ${index}`;
   return (

@@ -4,12 +4,13 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { CollectionType } from "../../core/key-types.ts";
 import { showBytes, showMs } from "../../core/text/quantities.ts";
+import { typedKey } from "../../core/text/shown-bytes.ts";
 import { showCollection } from "../../tools/diagnostics/member-pages.ts";
 import { link } from "../address.ts";
-import { ApiError, type Bucket, get, send } from "../api.ts";
-import { bytesOf, changeKey, type EditedKey, keyPath, readKey, type StoredValue } from "../key-api.ts";
+import { ApiError, type Bucket, bytesOf, get, may, send } from "../api.ts";
+import { changeKey, type EditedKey, keyPath, readKey, type StoredValue } from "../key-api.ts";
 import { labelOf } from "../key-levels.ts";
-import { Button, DialogButton, Field, millisecondsOf } from "../parts/forms.tsx";
+import { Button, DialogButton, Field, millisecondsOf, textOf } from "../parts/forms.tsx";
 import { Badge, Card, Time, whenLoaded } from "../parts/layout.tsx";
 import { download, editedValue, ValueFields, ValueView } from "../parts/value.tsx";
 import { useLoaded } from "../use-loaded.ts";
@@ -82,10 +83,16 @@ export function KeyDetails(props: DetailsProps): VNode {
 }
 
 function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readonly seen: StoredValue }): VNode {
-  const setTtl = (ttlMs: number): Promise<unknown> =>
-    ttlMs === 0 ? send("DELETE", keyPath(place, "/ttl")) : send("PUT", keyPath(place, "/ttl"), { ttlMs });
+  const setTtl = async (form: FormData): Promise<void> => {
+    const text = textOf(form, "ttl").trim();
+    if (text === textOf(form, "shownTtl")) return;
+    const ttlMs = millisecondsOf(form, "ttl");
+    if (text === "") await send("DELETE", keyPath(place, "/ttl"));
+    else if (ttlMs > 0) await send("PUT", keyPath(place, "/ttl"), { ttlMs });
+    else throw new Error("A time to live is longer than 0. To remove the expiry, empty the field.");
+  };
   const save = <Button onClick={() => download("value.bin", seen.bytes)}>Download</Button>;
-  if (!supports(place, "removals")) return save;
+  if (!supports(place, "removals") || !may("write", place.bucket, typedKey(place.name))) return save;
   return (
     <>
       {seen.collection === null && seen.bytes.length <= EDITED_BYTES_MAX && (
@@ -102,9 +109,9 @@ function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readon
         label="Set TTL"
         title={`Expiry of ${labelOf(place.name)}`}
         action="Save"
-        submit={(form) => setTtl(millisecondsOf(form, "ttl")).then(onChange)}
+        submit={(form) => setTtl(form).then(onChange)}
       >
-        <Field label="Time to live" name="ttl" hint="For example 90s, 15m or 7d. Empty: the key never expires." />
+        <TtlField key={seen.expiresAtMs} expiresAtMs={seen.expiresAtMs} nowMs={place.nowMs} />
       </DialogButton>
       {seen.collection === null && save}
       <DialogButton
@@ -113,6 +120,18 @@ function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readon
         tone="danger"
         submit={() => changeKey(place, seen).then(onDelete).then(onChange)}
       />
+    </>
+  );
+}
+
+/** The field keeps the time that was left when it opened, so that the form can tell whether it was edited. */
+function TtlField({ expiresAtMs, nowMs }: { readonly expiresAtMs: number | null; readonly nowMs: number }): VNode {
+  const [shown] = useState(expiresAtMs === null ? "" : `${Math.max(1, Math.floor((expiresAtMs - nowMs) / 1000))}s`);
+  const hint = "For example 90s, 15m or 7d. Empty: the key never expires.";
+  return (
+    <>
+      <Field label="Time to live" name="ttl" defaultValue={shown} hint={hint} />
+      <input type="hidden" name="shownTtl" value={shown} />
     </>
   );
 }

@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { isForQueues } from "../../core/bucket-kinds.ts";
 import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
 import { chosenBucket, go, link, type PageProps } from "../address.ts";
-import { type Bucket, listBuckets, login } from "../api.ts";
+import { type Bucket, listBuckets, login, may } from "../api.ts";
 import { changeKey, hasKeys } from "../key-api.ts";
 import { BucketChoice } from "../parts/bucket-choice.tsx";
 import { Button, DialogButton, Field, Search, textOf } from "../parts/forms.tsx";
@@ -76,10 +76,12 @@ function Browser({ live, query, buckets, first }: PageProps & { first: string; b
         <BucketChoice page="keys" bucket={bucket} names={names} />
         <Search label="Key prefix" value={typed} onChange={setTyped} />
         <Button onClick={onChange}>Reload</Button>
-        <DialogButton label="New key" action="Create" tone="primary" submit={create}>
-          <Field label="Key" name="key" defaultValue={prefix} required />
-          <ValueFields bytes={NO_VALUE} />
-        </DialogButton>
+        {may("write", bucket, null) && (
+          <DialogButton label="New key" action="Create" tone="primary" submit={create}>
+            <Field label="Key" name="key" defaultValue={prefix} required />
+            <ValueFields bytes={NO_VALUE} />
+          </DialogButton>
+        )}
       </div>
       {buckets.some((one) => one.name === bucket && isForQueues(one)) && (
         <p class="finding notice">

@@ -4,7 +4,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { GrowthProgress } from "../../core/reports/growth-report.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { growthText } from "../../tools/diagnostics/growth-text.ts";
-import { type Bucket, bucketPath, get, login, send } from "../api.ts";
+import { type Bucket, bucketPath, get, may, send } from "../api.ts";
 import { Check, Choice, DialogButton } from "../parts/forms.tsx";
 import { Bar, Card } from "../parts/layout.tsx";
 import { useLoaded } from "../use-loaded.ts";
@@ -14,8 +14,7 @@ const FORGET_PAST = "Let its history, its stored changes and the archive of the 
 
 /** Undefined for a user who may not move buckets. `onEnd` runs when a move or a growth has ended. */
 export function useGrowth(revision: number, onEnd: () => void): GrowthProgress | undefined {
-  const isOperator = login.grants.some(({ bucket, rights }) => bucket === "*" && rights.includes("cluster"));
-  const load = async () => (isOperator ? get<GrowthProgress>("growth") : undefined);
+  const load = async () => (may("cluster", "*") ? get<GrowthProgress>("growth") : undefined);
   const { data } = useLoaded("growth", load, { everyMs: POLL_MS, revision });
   const state = data && JSON.stringify([data.outcomes.at(-1)?.ticket, data.move?.bucket]);
   const [seen, setSeen] = useState(state);

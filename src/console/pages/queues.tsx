@@ -2,12 +2,11 @@
 import { Fragment, type VNode } from "preact";
 import { useState } from "preact/hooks";
 import { isForQueues } from "../../core/bucket-kinds.ts";
-import { globMatches } from "../../core/text/glob.ts";
 import { showBytes, showMs, UNKNOWN } from "../../core/text/quantities.ts";
 import { showKey, textIn, typedKey } from "../../core/text/shown-bytes.ts";
 import { visibleLines, visibleText } from "../../core/text/visible-text.ts";
 import { link, type PageProps } from "../address.ts";
-import { bucketPath, type Grant, get, listBuckets, type Session, send } from "../api.ts";
+import { bucketPath, get, listBuckets, may, send } from "../api.ts";
 import { POLL_MS } from "../live.ts";
 import { Button, DialogButton, Search } from "../parts/forms.tsx";
 import { Card, Empty, Name, Time, whenLoaded } from "../parts/layout.tsx";
@@ -37,27 +36,18 @@ type Job = BytesJson<"id" | "error"> & Previewed & Readonly<Record<"attempt" | "
 type Rule = { readonly everyMs: number } | { readonly cron: string; readonly timeZone: string };
 type Schedule = BytesJson<"queue" | "name"> & Previewed & Rule & { readonly nextMs: number };
 
-export function QueuesPage({ query: { bucket, queue, state }, session }: PageProps): VNode {
-  if (bucket === undefined || queue === undefined) return <AllQueues session={session} first={bucket} />;
+export function QueuesPage({ query: { bucket, queue, state } }: PageProps): VNode {
+  if (bucket === undefined || queue === undefined) return <AllQueues first={bucket} />;
   const shown = STATE_NAMES.find((name) => name === state) ?? "failed";
-  const mayChange = shown === "failed" && may(session, "write", bucket);
+  const mayChange = shown === "failed" && may("write", bucket);
   const key = `${shown}/${bucket}/${queue}`;
   return <Jobs key={key} bucket={bucket} queue={typedKey(queue)} state={shown} mayChange={mayChange} />;
 }
 
-/** Whether the user has this right on the whole bucket. Each refused request would be a line of the audit log. */
-function may({ grants, limits }: Session, right: string, bucket: string): boolean {
-  const allows = (grant: Grant): boolean =>
-    grant.rights.includes(right) &&
-    !(grant.prefix || grant.prefixBase64) &&
-    (grant.bucket === bucket || globMatches(utf8(grant.bucket), utf8(bucket)));
-  return grants.some(allows) && (limits?.some(allows) ?? true);
-}
-
-function AllQueues({ session, first }: { readonly session: Session; readonly first: string | undefined }): VNode {
+function AllQueues({ first }: { readonly first: string | undefined }): VNode {
   const [filter, setFilter] = useState("");
   return whenLoaded(useLoaded("buckets", listBuckets, { everyMs: SLOW_POLL_MS }), (buckets) => {
-    const names = buckets.flatMap((one) => (isForQueues(one) && may(session, "read", one.name) ? one.name : []));
+    const names = buckets.flatMap((one) => (isForQueues(one) && may("read", one.name) ? one.name : []));
     if (names.length === 0)
       return (
         <div class="card">

@@ -58,7 +58,7 @@ export function SettingsPage(): VNode {
           label="Change"
           title={`Change ${name}`}
           action="Save"
-          submit={(form) => change(textOf(form, "value"))}
+          submit={async (form) => (textOf(form, "value") === value ? loaded.reload() : change(textOf(form, "value")))}
         >
           {choices === null ? (
             <Field label="Value" name="value" defaultValue={value} hint={description} />

@@ -1,10 +1,11 @@
 /** Users and roles, above the tokens. */
 import type { VNode } from "preact";
+import { useState } from "preact/hooks";
 import { showRate, UNKNOWN } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { type Grant, get, send } from "../api.ts";
-import { Check, DialogButton, Field, numberOf, textOf } from "../parts/forms.tsx";
-import { editedGrants, GrantFields, Grants } from "../parts/grants.tsx";
+import { Check, DialogButton, Field, newNameIn, numberOf, textOf } from "../parts/forms.tsx";
+import { editedGrants, GrantFields, Grants, uneditedGrants } from "../parts/grants.tsx";
 import { Badge, BoldName, Card, Name, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
@@ -52,10 +53,10 @@ function Users({ users, roles, reload }: Access): VNode {
           label="Edit"
           title={`Edit ${name}`}
           action="Save"
-          submit={(form) => send("PATCH", path, editedUser(form)).then(reload)}
+          submit={(form) => saveChanges("PATCH", path, user, editedUser(form)).then(reload)}
         >
           <Field label="Password" name="password" type="password" autocomplete="new-password" placeholder="unchanged" />
-          <UserFields user={user} roles={roles} />
+          <UserFields key={JSON.stringify(user)} user={user} roles={roles} />
         </DialogButton>
         <DialogButton
           label="Revoke tokens"
@@ -72,7 +73,7 @@ function Users({ users, roles, reload }: Access): VNode {
     ["User", 8, ({ name }) => <BoldName text={name} />],
     ["State", 7, ({ enabled }) => <Badge tone={enabled ? "good" : "plain"}>{enabled ? "enabled" : "disabled"}</Badge>],
     ["Roles", 8, (user) => <Name text={user.roles.join(", ") || UNKNOWN} />, "wrap"],
-    ["Grants", 12, ({ grants }) => <Grants grants={grants} />, "wrap"],
+    ["Grants", 12, (user) => <Grants grants={[...grantsOfRoles(user.roles, roles), ...user.grants]} />, "wrap"],
     ["Rate limit", 6.5, ({ rate }) => (rate > 0 ? showRate(rate) : "none")],
     ["Actions", 19.5, actions, "actions"],
   ];
@@ -82,7 +83,7 @@ function Users({ users, roles, reload }: Access): VNode {
       label="New user"
       action="Create"
       tone="primary"
-      submit={(form) => send("POST", "users", { name: textOf(form, "name"), ...editedUser(form) }).then(reload)}
+      submit={(form) => send("POST", "users", { name: newNameIn(form), ...editedUser(form) }).then(reload)}
     >
       <Field label="Name" name="name" required />
       <Field
@@ -110,15 +111,54 @@ function deleteButton(what: string, path: string, reload: () => void): VNode {
   return <DialogButton label="Delete" title={`Delete ${what}?`} tone="danger" submit={submit} />;
 }
 
+/**
+ * Sends the fields that differ from those that the user has `seen`, and fails if one of them has changed since. REST
+ * has no conditions for users and roles, so a change of the same field between the two requests is overwritten.
+ */
+async function saveChanges(method: string, path: string, seen: User | Role, edited: object): Promise<void> {
+  const fieldsOf = (one: User | Role): Record<string, unknown> => ({
+    ...one,
+    ...("roles" in one && { roles: one.roles.toSorted() }),
+    grants: uneditedGrants(one.grants),
+  });
+  const before = fieldsOf(seen);
+  const differs = (name: string, value: unknown): boolean => JSON.stringify(value) !== JSON.stringify(before[name]);
+  const changes = Object.entries(edited).filter(([name, value]) => differs(name, value));
+  if (changes.length === 0) return;
+  const present = fieldsOf(await get(path));
+  const [conflict] = changes.find(([name]) => differs(name, present[name])) ?? [];
+  if (conflict !== undefined)
+    throw new Error(
+      `The field “${conflict}” has changed since it was loaded, so nothing was done. Reload the page and try again.`,
+    );
+  await send(method, path, Object.fromEntries(changes));
+}
+
+function grantsOfRoles(names: readonly string[], roles: readonly Role[]): readonly (Grant & { role: string })[] {
+  return roles
+    .filter(({ name }) => names.includes(name))
+    .flatMap(({ name, grants }) => grants.map((grant) => ({ ...grant, role: name })));
+}
+
 function UserFields({ user, roles }: { readonly user: User; readonly roles: readonly Role[] }): VNode {
+  const [chosen, setChosen] = useState(user.roles);
+  const granted = grantsOfRoles(chosen, roles);
   return (
     <>
-      <fieldset>
+      <fieldset
+        onChange={({ currentTarget }) => setChosen(new FormData(currentTarget.form!).getAll("roles").map(String))}
+      >
         <legend>Roles</legend>
         {roles.map(({ name }) => (
           <Check key={name} name="roles" value={name} isOn={user.roles.includes(name)} />
         ))}
       </fieldset>
+      {granted.length > 0 && (
+        <div aria-live="polite">
+          <Grants grants={granted} />
+          <small>A grant adds to the rights of these roles. It does not narrow them.</small>
+        </div>
+      )}
       <GrantFields grants={user.grants} />
       <Field label="Rate limit in ops/s" name="rate" defaultValue={String(user.rate || "")} placeholder="none" />
       <Check name="enabled" value="May log in" isOn={user.enabled} />
@@ -131,7 +171,7 @@ function editedUser(form: FormData): object {
   return {
     password,
     enabled: form.has("enabled"),
-    roles: form.getAll("roles"),
+    roles: form.getAll("roles").sort(),
     grants: editedGrants(form),
     rate: numberOf(form, "rate"),
   };
@@ -147,9 +187,9 @@ function Roles({ roles, reload }: Omit<Access, "users">): VNode {
           label="Edit"
           title={`Edit ${name}`}
           action="Save"
-          submit={(form) => send("PUT", path, { grants: editedGrants(form) }).then(reload)}
+          submit={(form) => saveChanges("PUT", path, role, { grants: editedGrants(form) }).then(reload)}
         >
-          <GrantFields grants={role.grants} />
+          <GrantFields key={JSON.stringify(role)} grants={role.grants} />
         </DialogButton>
         {deleteButton(`the role ${name}`, path, reload)}
       </>
@@ -164,7 +204,7 @@ function Roles({ roles, reload }: Omit<Access, "users">): VNode {
     <DialogButton
       label="New role"
       action="Create"
-      submit={(form) => send("POST", "roles", { name: textOf(form, "name"), grants: editedGrants(form) }).then(reload)}
+      submit={(form) => send("POST", "roles", { name: newNameIn(form), grants: editedGrants(form) }).then(reload)}
     >
       <Field label="Name" name="name" required />
       <GrantFields grants={[]} />

@@ -150,25 +150,52 @@ interface DialogProps extends Omit<FormProps, "action"> {
 }
 
 /** A button that opens a form in a dialog. */
-export function DialogButton({ label, title = label, action = label, submit, ...rest }: DialogProps): VNode {
+export function DialogButton(props: DialogProps): VNode {
   const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <Button tone={props.tone} onClick={() => setOpen(true)}>
+        {props.label}
+      </Button>
+      {isOpen && <Dialog {...props} onClose={() => setOpen(false)} />}
+    </>
+  );
+}
+
+/** A form in a dialog, which opens when it is rendered. */
+export function Dialog(props: DialogProps & { readonly onClose: () => void }): VNode {
+  const { label, title = label, action = label, submit, onClose, ...rest } = props;
   const dialog = useRef<HTMLDialogElement>(null);
-  useLayoutEffect(() => dialog.current?.showModal(), [isOpen]);
+  useLayoutEffect(() => dialog.current?.showModal(), []);
   const close = (): void => dialog.current?.close();
   const cancel = <Button onClick={close}>Cancel</Button>;
   return (
-    <>
-      <Button tone={rest.tone} onClick={() => setOpen(true)}>
-        {label}
-      </Button>
-      {isOpen && (
-        <dialog ref={dialog} aria-label={title} onClose={() => setOpen(false)}>
-          <h2>{title}</h2>
-          <Form {...rest} action={action} submit={(data) => submit(data).then(close)} other={cancel} />
-        </dialog>
-      )}
-    </>
+    <dialog ref={dialog} aria-label={title} onClose={onClose}>
+      <h2>{title}</h2>
+      <Form {...rest} action={action} submit={(data) => submit(data).then(close)} other={cancel} />
+    </dialog>
   );
+}
+
+/** The form and its `submit` for a removal that the user confirms by typing `name`. */
+export function confirmedBy(
+  name: string,
+  { label = "Name of the bucket", hint }: { readonly label?: string; readonly hint: string },
+  run: () => Promise<unknown>,
+): Pick<FormProps, "tone" | "submit" | "children"> {
+  return {
+    tone: "danger",
+    children: <Field label={label} name="name" hint={hint} required />,
+    submit: async (form) => {
+      if (textOf(form, "name") !== name) throw new Error(`This is not the ${label.toLowerCase()}.`);
+      await run();
+    },
+  };
+}
+
+/** The name of something new. A space at either end would be invisible in lists. */
+export function newNameIn(form: FormData): string {
+  return textOf(form, "name").trim();
 }
 
 export function textOf(form: FormData, name: string): string {
@@ -183,9 +210,9 @@ export function numberOf(form: FormData, name: string, parse = wholeNumber, want
   return value;
 }
 
-/** The unit is required: a TTL of "60" that meant seconds would remove its key at once. */
+/** The unit is required, except for 0: a TTL of "60" that meant seconds would remove its key at once. */
 export function millisecondsOf(form: FormData, name: string): number {
-  const parse = (text: string): number | null => (/\d$/.test(text) ? null : parseDuration(text));
+  const parse = (text: string): number | null => (/\d$/.test(text) && text !== "0" ? null : parseDuration(text));
   return numberOf(form, name, parse, "a duration like 90s, 15m, 12h or 7d");
 }
 

@@ -3,19 +3,20 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { UNKNOWN } from "../../core/text/quantities.ts";
 import { showKey } from "../../core/text/shown-bytes.ts";
-import type { Grant } from "../api.ts";
-import { base64Of, bytesOf } from "../key-api.ts";
+import { bytesOf, type Grant } from "../api.ts";
+import { base64Of } from "../key-api.ts";
 import { Button, Check, Field, textOf } from "./forms.tsx";
 import { Name } from "./layout.tsx";
 
 const RIGHTS = ["read", "write", "admin", "cluster"];
 const NEW_GRANT: Grant = { bucket: "", prefix: "", rights: ["read"] };
 
-export function Grants({ grants }: { readonly grants: readonly Grant[] }): VNode {
+/** `role` names the role through which a user has the grant. */
+export function Grants({ grants }: { readonly grants: readonly (Grant & { readonly role?: string })[] }): VNode {
   return (
     <>
       {grants.length === 0 && UNKNOWN}
-      {grants.map(({ bucket, prefix, prefixBase64, rights }, i) => (
+      {grants.map(({ bucket, prefix, prefixBase64, rights, role }, i) => (
         <div key={i}>
           {rights.join(", ")} <span class="muted">on</span>{" "}
           {bucket === "*" ? (
@@ -29,6 +30,11 @@ export function Grants({ grants }: { readonly grants: readonly Grant[] }): VNode
             <code>
               <bdi>{showKey(bytesOf(prefix, prefixBase64))}</bdi>*
             </code>
+          )}{" "}
+          {role !== undefined && (
+            <span class="muted">
+              by the role <Name text={role} />
+            </span>
           )}
         </div>
       ))}
@@ -74,6 +80,15 @@ export function GrantFields({ grants }: { readonly grants: readonly Grant[] }): 
       </div>
     </>
   );
+}
+
+/** What `editedGrants` gives if the fields of these grants are left as they are. */
+export function uneditedGrants(grants: readonly Grant[]): readonly Grant[] {
+  return grants.map(({ bucket, prefix, prefixBase64, rights }) => ({
+    bucket,
+    prefixBase64: base64Of(showKey(bytesOf(prefix, prefixBase64))),
+    rights: RIGHTS.filter((right) => rights.includes(right)),
+  }));
 }
 
 export function editedGrants(form: FormData): readonly Grant[] {
