@@ -178,7 +178,7 @@ describe("keys that may collide are announced", () => {
     ["{a}{b}", '{"a":1,"b":23}\n{"a":12,"b":3}', "field a varies in length"],
     ["a", '{"a":1}\n{"a":"1"}\n{"a":"2"}', "field a occurs with and without quotes"],
   ])("%s", async (key, lines, reason) => {
-    const { code, said } = await load("in.jsonl", lines, [], key);
+    const { code, said } = await load("in.jsonl", lines, ["--last-wins"], key);
     expect(code).toBe(0);
     expect(said.match(/^warning: .*/gm)).toEqual([expect.stringContaining(reason)]);
   });

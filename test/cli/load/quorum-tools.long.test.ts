@@ -103,7 +103,7 @@ test("an import overwrites values and tombstones whose stamps are ahead, and the
   const file = join(directory.path, "q.jsonl");
   const importAll = async (...values: string[]) => {
     await Bun.write(file, values.flatMap((value) => keys.map((key) => JSON.stringify({ key, value }))).join("\n"));
-    return served.cli("import", file, "--bucket", "q");
+    return served.cli("import", file, "--bucket", "q", "--last-wins");
   };
   expect(await importAll("2", "1")).toMatchObject({ code: 0 });
   expect(new Set(await bucket.getMany(keys))).toEqual(new Set([1]));

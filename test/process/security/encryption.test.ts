@@ -44,10 +44,15 @@ async function succeed(...args: string[]): Promise<string> {
   return out;
 }
 
-async function expectRefusal(args: string[], words: string): Promise<void> {
+async function expectRefusal(args: string[], words: string, exitCode = 2): Promise<void> {
   const { code, out, err } = await runMain(args);
   const lines = err.split("\n").filter((line) => line !== "" && !line.includes("is ignored"));
-  expect({ args, code, out, lines }).toEqual({ args, code: 2, out: "", lines: [expect.stringContaining(words)] });
+  expect({ args, code, out, lines }).toEqual({
+    args,
+    code: exitCode,
+    out: "",
+    lines: [expect.stringContaining(words)],
+  });
   for (const i of KEYS.keys()) expect(err).not.toContain(keyText(i).slice(0, 40));
 }
 
@@ -139,7 +144,7 @@ async function created(name: string, encryptionKey?: string): Promise<string> {
   return at(name);
 }
 
-test("a missing, wrong or malformed key ends with exit code 2 and one sentence, and changes no file", async () => {
+test("a missing, wrong or malformed key ends with one sentence, with exit code 1 if the cause may pass, and changes no file", async () => {
   const [data, plain] = [await created("sealed", keyText(0)), await created("plain")];
   writeFileSync(at("short.key"), keyText(0).slice(1));
   writeFileSync(join(data, "inside.key"), keyText(0));
@@ -152,7 +157,8 @@ test("a missing, wrong or malformed key ends with exit code 2 and one sentence, 
   await expectRefusal([...node, "--encryption-key-file", at("none")], "ENOENT");
   await expectRefusal([...node, "--encryption-key-file", keyText(0)], "looks like a key");
   await expectRefusal([...node, "--encryption-key-file", join(data, "inside.key")], "inside the data directory");
-  await expectRefusal([...node, "--encryption-key-command", `cat ${KEYS[0]} >&2; exit 3`], "exit code 3");
+  await expectRefusal([...node, "--encryption-key-command", `cat ${KEYS[0]} >&2; exit 3`], "exit code 3", 1);
+  await expectRefusal([...node, "--encryption-key-command", "false | cat"], "printed no key", 1);
   await expectRefusal([...node, "--encryption-key-command", `echo ${keyText(0)}`], "contains the key itself");
   await expectRefusal([...node, "--encryption-key-command", "yes"], "is not a key");
   await expectRefusal([...node, ...withKey(0), "--encryption-key-command", "true"], "not both");
