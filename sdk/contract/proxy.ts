@@ -6,12 +6,14 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { decode, encode } from "@msgpack/msgpack";
 
 export const FRAME = {
+  hello: 1,
   ping: 2,
   operation: 3,
   scan: 5,
   listBuckets: 11,
   describeBucket: 12,
   begin: 17,
+  step: 18,
   find: 61,
   nearest: 63,
   count: 56,

@@ -308,6 +308,67 @@ export const SCENARIOS: readonly Scenario[] = [
     },
   },
   {
+    name: "a client uses no announced node of another database, and follows the address that it was given",
+    async run(call, stage) {
+      using proxy = await behindProxy(call, stage);
+      const haveIds = (...ids: (string | null)[]): void => {
+        proxy.onTopology = (node, fields) => void fields.splice(6, 2, null, ids[node]);
+      };
+      const uses = (...nodes: number[]): Promise<unknown> =>
+        until(async () => {
+          proxy.requests.length = 0;
+          for (const _ of upTo(6)) await call("listBuckets");
+          const used = proxy.requests.filter(({ type }) => type === FRAME.listBuckets).map(({ node }) => node);
+          return Bun.deepEquals(sorted([...new Set(used)]), nodes);
+        });
+      await call("close");
+      haveIds("own", "other", null);
+      proxy.requests.length = 0;
+      await call("connect", { nodes: proxy.addresses.slice(0, 1), timeoutMs: PATIENT_MS });
+      // A second hello shows that the client has given up its first connection.
+      await until(async () => {
+        await call("listBuckets");
+        const types = proxy.requests.filter(({ node }) => node === 1).map(({ type }) => type);
+        assert.deepEqual(
+          types.filter((type) => type !== FRAME.hello),
+          [],
+        );
+        return types.length > 1;
+      });
+      await uses(0, 2);
+      // A node gets its id after an upgrade.
+      haveIds("own", "other", "other");
+      proxy.report(2);
+      await uses(0);
+      // The database at the given address is created anew.
+      haveIds("other", "other", "other");
+      for (const socket of proxy.clients) socket.destroy();
+      await uses(0, 1, 2);
+      haveIds("third", "other", "other");
+      proxy.report(0);
+      await uses(0);
+      await call("close");
+    },
+  },
+  {
+    name: "a transaction is repeated elsewhere if a stopping node ends it, or cannot tell the result of a step",
+    async run(call, stage, bucket) {
+      using proxy = await behindProxy(call, stage);
+      const steps = [{ op: "increment", bucket, key: "n", by: "1" }];
+      const refusals = [
+        ["SHUTTING_DOWN", "this node is stopping", 1],
+        ["UNKNOWN_OUTCOME", "the node stopped before the result", 2],
+      ];
+      for (const [before, refusal] of refusals.entries()) {
+        let count = 0;
+        proxy.refusal = refusal;
+        proxy.refuses = ({ type }) => type === FRAME.step && count++ === 0;
+        await call("transaction", { steps, ok: { attempts: 2, results: [String(before + 1)] } });
+      }
+      await call("close");
+    },
+  },
+  {
     name: "a write and a commit whose replies are lost are executed once",
     async run(call, stage, bucket) {
       using proxy = await behindProxy(call, stage);

@@ -39,6 +39,8 @@ type conn struct {
 	silentTicks             atomic.Int32
 	// A probed connection gets no new calls until it has received something.
 	isProbed atomic.Bool
+	// databaseID is the one that the node has reported. The lock of the nodes guards it.
+	databaseID string
 
 	mu     sync.Mutex
 	output []byte

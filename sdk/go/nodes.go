@@ -42,10 +42,11 @@ type nodes struct {
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
 
-	mu      sync.Mutex
-	all     []*node
-	turn    int
-	changed chan struct{} // It is closed and replaced after each attempt to connect.
+	mu         sync.Mutex
+	all        []*node
+	turn       int
+	databaseID string        // That of the seeds. It is empty until one of them has reported it.
+	changed    chan struct{} // It is closed and replaced after each attempt to connect.
 }
 
 // backoff grows with the attempts. It is random, so that many clients do not return at the same moment.
@@ -109,7 +110,10 @@ func (p *nodes) connect(n *node) {
 	defer p.mu.Unlock()
 	close(p.changed)
 	p.changed = make(chan struct{})
-	n.isDialing, n.conn, n.failure, n.retryAt = false, c, err, time.Now().Add(backoff(n.failures))
+	if n.conn = c; err == nil && !p.admits(n, c, topology) {
+		err = foreign(n)
+	}
+	n.isDialing, n.failure, n.retryAt = false, err, time.Now().Add(backoff(n.failures))
 	if err != nil {
 		if n.failures++; err.Retry == RetryNever {
 			n.retryAt = n.retryAt.Add(refusalPause)
@@ -126,7 +130,9 @@ func (p *nodes) connect(n *node) {
 		c.close(c.readLoop(func(topology *wire.Topology) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			p.learn(c.Node, topology)
+			if p.admits(n, c, topology) {
+				p.learn(c.Node, topology)
+			}
 		}))
 		p.forget(c.Node)
 	})
@@ -144,6 +150,31 @@ func (p *nodes) connect(n *node) {
 		case <-c.done:
 		}
 	})
+}
+
+// admits closes the connections to other databases than that of the seeds, and returns whether this one stays. A node
+// without an id matches any. The id changes only when no seed is connected with it, as after the database was created
+// anew. It needs the lock.
+func (p *nodes) admits(reporter *node, c *conn, topology *wire.Topology) bool {
+	if c.databaseID = topology.DatabaseID; c.databaseID == "" {
+		return true
+	}
+	confirms := func(n *node) bool { return n.isSeed && n.isOpen() && n.conn.databaseID == p.databaseID }
+	if reporter.isSeed && (p.databaseID == "" || !slices.ContainsFunc(p.all, confirms)) {
+		p.databaseID = c.databaseID
+	}
+	isForeign := func(c *conn) bool { return p.databaseID != "" && c.databaseID != "" && c.databaseID != p.databaseID }
+	for _, n := range p.all {
+		if n.isOpen() && isForeign(n.conn) {
+			n.conn.close(foreign(n))
+		}
+	}
+	return !isForeign(c)
+}
+
+func foreign(n *node) *Error {
+	const advice = "check the addresses that the nodes announce"
+	return failure(ErrUnavailable, RetrySafe, "%s belongs to another database than the given addresses; %s", n.address, advice)
 }
 
 // probe follows the silence of one connection. A firewall may have forgotten all of them, so a call takes the first

@@ -42,6 +42,13 @@ test("the id of a database is the same after a restart, and another one when the
   expect(claim({ ...alone, randomHex: "01" }).databaseId).not.toBe(id);
 });
 
+test("a forked copy has another database id", () => {
+  const identity = claim({ memberNames: ["n2"] });
+  const id = identity.databaseId;
+  identity.branchOff("copy");
+  expect(identity.databaseId).not.toBe(id);
+});
+
 test("a directory keeps its identity over restarts, and members are numbered by name", () => {
   const first = claim();
   const again = claim({ randomHex: "ff", memberNames: ["n1", "n2", "n3"] });

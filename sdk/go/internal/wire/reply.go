@@ -80,6 +80,8 @@ type Topology struct {
 	QuorumBuckets                     []string
 	// These quorum buckets have the default level LOCAL_QUORUM.
 	LocalReads, LocalWrites []string
+	// DatabaseID is empty if the node has none.
+	DatabaseID string
 }
 
 // A Member is a node of the cluster.
@@ -173,6 +175,11 @@ func (d *decoder) topology() *Topology {
 			t.LocalReads, t.LocalWrites = names(), names()
 		}
 	})
+	if d.left > 1 { // The id follows the count of moves.
+		if d.skip(); d.isPresent() {
+			t.DatabaseID = d.text()
+		}
+	}
 	return t
 }
 

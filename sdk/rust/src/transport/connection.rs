@@ -115,14 +115,16 @@ pub struct Link {
 
 impl Link {
     /// Moves frames in both directions until the connection fails. If that is by silence, it calls `silent` first.
-    pub async fn serve(mut self, learn: impl Fn(Topology), silent: impl FnOnce()) -> Error {
+    pub async fn serve(mut self, learn: impl Fn(Topology) -> Result<()>, silent: impl FnOnce()) -> Error {
         let (connection, decoder) = (&self.connection, &mut self.decoder);
         let (mut reader, writer) = tokio::io::split(&mut self.socket);
         let reading = async {
             loop {
                 while let Some((id, answer)) = decoder.next()? {
                     match id {
-                        0 if answer.kind == reply::TOPOLOGY => learn(Topology::read(&mut answer.expect(answer.kind)?)?),
+                        0 if answer.kind == reply::TOPOLOGY => {
+                            learn(Topology::read(&mut answer.expect(answer.kind)?)?)?
+                        }
                         0 => drop(answer.checked()?),
                         _ => connection.deliver(id, answer)?,
                     }
@@ -328,7 +330,7 @@ impl Connection {
         }
     }
 
-    fn end(&self, reason: &str) {
+    pub fn end(&self, reason: &str) {
         let mut state = lock(&self.state);
         let end = state.end.take().unwrap_or_else(|| format!("{}: {reason}", self.address));
         let ended = std::mem::replace(&mut *state, State { end: Some(end), ..State::default() });

@@ -14,6 +14,8 @@ use crate::{Error, Result, Retry, lock, process_id};
 const NODES_MAX: usize = 1024;
 /// A caller without a connection looks this often for a node whose pause has ended.
 const LOOK: Duration = Duration::from_millis(25);
+const FOREIGN: &str =
+    "the node belongs to another database than the given addresses; check the addresses that the nodes announce";
 
 struct Node {
     address: Address,
@@ -21,6 +23,8 @@ struct Node {
     /// It runs from the start of an attempt to connect until the end of that connection.
     task: Option<JoinHandle<()>>,
     connection: Option<Arc<Connection>>,
+    /// The id of the database that the node has reported to the present task.
+    database_id: Option<String>,
     /// The time and the cause of the end of the last task.
     failure: Option<(Instant, Error)>,
     failures: u32,
@@ -29,7 +33,8 @@ struct Node {
 
 impl Node {
     fn new(address: Address, name: String) -> Self {
-        Self { address, name, task: None, connection: None, failure: None, failures: 0, retry_at: Instant::now() }
+        let retry_at = Instant::now();
+        Self { address, name, task: None, connection: None, database_id: None, failure: None, failures: 0, retry_at }
     }
 
     /// The connection, if it takes calls.
@@ -48,6 +53,8 @@ struct State {
     nodes: Vec<Node>,
     topology: Topology,
     leaders: Leaders,
+    /// That of the seeds.
+    database_id: Option<String>,
     turn: usize,
     process: u32,
     is_closed: bool,
@@ -191,7 +198,8 @@ impl Nodes {
 
     async fn run(self: Arc<Self>, address: Address) {
         let opened = timeout(self.dial.timeout, self.dial.open(&address)).await;
-        let error = match opened.unwrap_or_else(|_| Err(Error::unavailable("no greeting in time"))) {
+        let opened = opened.unwrap_or_else(|_| Err(Error::unavailable("no greeting in time")));
+        let error = match opened.and_then(|(link, topology)| Ok((link, self.admit(&address, topology)?))) {
             Err(error) => error,
             Ok((link, topology)) => {
                 let name = link.connection.node.clone();
@@ -201,17 +209,37 @@ impl Nodes {
                 self.change(&address, |node| {
                     (node.connection, node.failure, node.failures) = (Some(link.connection.clone()), None, 0);
                 });
-                let error = link.serve(|topology| self.learn(&name, topology), || self.probe()).await;
+                let learn = |topology| self.admit(&address, topology).map(|topology| self.learn(&name, topology));
+                let error = link.serve(learn, || self.probe()).await;
                 self.forget(&name);
                 error
             }
         };
         let (retry, message) = (error.retry(), format!("{address}: {}", error.message()));
         self.change(&address, |node| {
+            node.database_id = None;
             node.failure = Some((Instant::now(), error.restated(retry, message)));
             node.retry_at = Instant::now() + pause_of(node.failures);
             node.failures = node.failures.saturating_add(1);
         });
+    }
+
+    /// Refuses the report of another database than that of the seeds. A node without an id matches any. The id changes
+    /// only when no seed is connected with it, as after the database was created anew.
+    fn admit(&self, address: &Address, report: Topology) -> Result<Topology> {
+        let State { nodes, database_id: own, .. } = &mut *lock(&self.state);
+        let Some(id) = &report.database_id else { return Ok(report) };
+        nodes.iter_mut().filter(|node| node.address == *address).for_each(|node| node.database_id = Some(id.clone()));
+        let confirms = |node: &Node| self.dial.seeds.contains(&node.address) && node.database_id == *own;
+        if self.dial.seeds.contains(address) && (own.is_none() || !nodes.iter().any(confirms)) {
+            *own = Some(id.clone());
+            for node in nodes.iter_mut().filter(|node| node.database_id.as_ref().is_some_and(|other| other != id)) {
+                node.task.take().inspect(|task| task.abort());
+                node.connection.take().inspect(|connection| connection.end(FOREIGN));
+                node.database_id = None;
+            }
+        }
+        if own.as_ref().is_none_or(|own| own == id) { Ok(report) } else { Err(Error::unavailable(FOREIGN)) }
     }
 
     fn change(&self, address: &Address, change: impl FnOnce(&mut Node)) {

@@ -117,6 +117,7 @@ pub struct Topology {
     /// The buckets whose default level is LOCAL_QUORUM.
     pub local_reads: HashSet<String>,
     pub local_writes: HashSet<String>,
+    pub database_id: Option<String>,
     epoch: u64,
     /// The number of shards, and of points for each.
     shape: (usize, usize),
@@ -140,6 +141,8 @@ impl Topology {
             let names: Option<Vec<String>> = quorum.optional(|rest| rest.items(|list| Ok(list.text()?.into())))?;
             local.extend(names.unwrap_or_default());
         }
+        let _move_count = fields.optional(Fields::skip)?;
+        topology.database_id = fields.optional(|rest| Ok(rest.text()?.into()))?;
         Ok(topology)
     }
 

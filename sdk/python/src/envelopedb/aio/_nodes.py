@@ -16,6 +16,7 @@ from ..errors import EnvelopeError, ProtocolError, UnavailableError, error_of
 from ._connection import Connection
 
 _CLOSED = "the database was closed"
+_FOREIGN = "the node belongs to another database than the given addresses; check the addresses that the nodes announce"
 _LOOK_MIN, _LOOK_MAX, _END_WAIT = 0.001, 0.05, 1.0
 
 
@@ -33,6 +34,8 @@ class _Node:
         self.dialed: Connection | None = None
         # Held from the start of an attempt to connect until the end of that connection.
         self.active = threading.Lock()
+        # The id of the database that the present connection has reported.
+        self.database_id: str | None = None
         self.failure: EnvelopeError | None = None
         self.failures = 0
         self.retry_at = 0.0
@@ -48,6 +51,7 @@ class Nodes:
         # The last report of each connected node, in the order of their arrival.
         self._reports: dict[str, Topology] = {}
         self._leaders: dict[int, str] = {}
+        self._database_id: str | None = None
         self._learning = threading.Lock()
         self._turns = itertools.count()
 
@@ -147,7 +151,7 @@ class Nodes:
             except Exception:
                 node.active.release()
                 raise
-        return None if connection is None or connection.is_probed else connection
+        return connection if connection and connection.is_open and not connection.is_probed else None
 
     def _probe(self) -> None:
         """One connection is silent, and a firewall may have forgotten all. Calls take the first that answers."""
@@ -164,11 +168,10 @@ class Nodes:
             credentials, deadline = self._settings.credentials(), monotonic() + timeout
             connection = node.dialed = Connection(label, await runtime.dial(node.address, self._settings.tls, timeout))
             topology = await connection.greet(credentials, deadline)
-            node.name = connection.node
-            self._learn(connection.node, topology)
+            self._learn(node, connection.node, topology)
             node.connection, node.failure, node.failures = connection, None, 0
             if not self.is_closed:
-                await connection.serve(functools.partial(self._learn, connection.node), self._probe)
+                await connection.serve(functools.partial(self._learn, node, connection.node), self._probe)
         except Exception as cause:
             # No caller waits here, so every error is kept for the next one, also that of a token function.
             reason = str(cause) or type(cause).__name__
@@ -181,7 +184,7 @@ class Nodes:
                 with self._learning:
                     self._choose_leaders()
         finally:
-            node.connection = node.dialed = None
+            node.connection = node.dialed = node.database_id = None
             if connection is not None:
                 connection.stream.close()
                 connection.fail("the connection was interrupted")
@@ -196,8 +199,27 @@ class Nodes:
         members = self.topology.addresses
         self._leaders = choose_leaders([report for name, report in reversed(self._reports.items()) if name in members])
 
-    def _learn(self, reporter: str, fields: list[Any]) -> None:
+    def _check_database(self, reporter: _Node, database_id: str | None) -> None:
+        """Closes the connections to other databases than that of the given addresses. A node without an id matches any.
+
+        The id changes only when no given address is connected with it, as after the database was created anew.
+        """
+        reporter.database_id = database_id
+        given = [node for node in self._nodes if node.database_id and node.address in self._settings.addresses]
+        if reporter in given and all(node.database_id != self._database_id for node in given):
+            self._database_id = database_id
+        own = self._database_id
+        foreign = [node for node in self._nodes if own and node.database_id not in (None, own)]
+        if reporter in foreign:
+            raise UnavailableError(_FOREIGN)
+        for node in foreign:
+            if connection := node.dialed:
+                connection.close(_FOREIGN)
+
+    def _learn(self, source: _Node, reporter: str, fields: list[Any]) -> None:
         with self._learning:
+            self._check_database(source, fields[7] if len(fields) > 7 else None)
+            source.name = reporter
             self.topology = Topology(fields, self.topology)
             self._reports.pop(reporter, None)
             self._reports[reporter] = self.topology
