@@ -14,10 +14,17 @@ export function certificatesIn(text: string, path: string): readonly [X509Certif
   const [first, ...others] = text.match(PEM_CERTIFICATE) ?? [];
   if (first === undefined) throw new EnvelopeError("CONFIG", `${path} holds no certificate in PEM`);
   try {
-    return [new X509Certificate(first), ...others.map((pem) => new X509Certificate(pem))];
+    return [parsed(first), ...others.map(parsed)];
   } catch (cause) {
     throw new EnvelopeError("CONFIG", `${path} holds a certificate that does not parse: ${(cause as Error).message}`);
   }
+}
+
+/** The key is decoded only when it is used, which throws for a kind that the TLS library does not know. */
+function parsed(pem: string): X509Certificate {
+  const certificate = new X509Certificate(pem);
+  keyIdOf(certificate);
+  return certificate;
 }
 
 /** Whether the text ends within a certificate: the file is still being written. */

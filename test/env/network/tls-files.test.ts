@@ -161,6 +161,27 @@ function refusals(): string[] {
   return lines.splice(0).filter((line) => line.startsWith("error the new certificate is refused"));
 }
 
+/** It has a key of Ed448, which the TLS library does not know. */
+const UNREADABLE = `-----BEGIN CERTIFICATE-----
+MIIBYjCCAQigAwIBAgIUa2getBxyK95WH+Bc5/RmG5S/T3EwCgYIKoZIzj0EAwIw
+DTELMAkGA1UEAwwCY2EwHhcNMjcwMTA4MTExNzM5WhcNMjcwMTEzMTExNzM5WjAN
+MQswCQYDVQQDDAJuMTBDMAUGAytlcQM6AGtXOcgYdh4T8GE1oF+LtXHLrxkF/W3Y
+SsKk24jd3ajOZUZZRylLEeDUmlVibaM6UxjHFwgBNgSegKNcMFowHQYDVR0OBBYE
+FDImKe5Ymx12mFR+LvY3zGk3UrWZMB8GA1UdIwQYMBaAFANVgh40pLgY9+2/iDNU
+1jdQTDmqMAkGA1UdEwQCMAAwDQYDVR0RBAYwBIICbjEwCgYIKoZIzj0EAwIDSAAw
+RQIhAKhN4QmBGoX311JF3KszjUx5Rwg4O3bFi3EaAObZPH29AiB+5lVYMbjG4lYv
+Gs1qJvCpxw4kFNjcXIFSobraZDnhCw==
+-----END CERTIFICATE-----
+`;
+
+test("an authority with a key of an unknown kind is refused, and the node goes on", async () => {
+  const credentials = open();
+  write("ca.pem", `${authority.certificate}\n${UNREADABLE}`);
+  await credentials.look();
+  expect(refusals()).toEqual([expect.stringContaining("ca.pem holds a certificate that does not parse")]);
+  expect(credentials.current.authority).toBe(authority.certificate);
+});
+
 test.each([false, true])(
   "a certificate that its own authority did not sign is not taken (for peers: %p)",
   async (isForPeers) => {
