@@ -32,9 +32,7 @@ test("a refresh reads every page of every kind", () => {
   };
   const catalog = new AccessCatalog();
   const results: string[] = [];
-  runCatching(new AccessAdmin(catalog, leader).refresh(), (error) =>
-    results.push(error?.code ?? "ok"),
-  );
+  runCatching(new AccessAdmin(catalog, leader).refresh(), (error) => results.push(error?.code ?? "ok"));
   for (let i = 0; i < 20; i++) answers.shift()?.();
   expect(results).toEqual(["ok"]);
   expect([...catalog.content.users.keys()]).toEqual(["ann", "bob"]);
