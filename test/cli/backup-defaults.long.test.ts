@@ -37,6 +37,19 @@ test("a backup of an encrypted database needs a key, or the word that it is plai
     expect(await server.cli("backup", ...words)).toMatchObject({ code: 0 });
 });
 
+test("a restore empties no bucket that its user cannot fill again", async () => {
+  using place = temporaryDirectory();
+  await using server = await serve({ shards: 1 });
+  const ask = (line) => server.ask(...line.split(" "));
+  const login = { ENVELOPEDB_USER: "op", ENVELOPEDB_PASSWORD: "op-password" };
+  await ask("SET a 1");
+  await server.cli("backup", place.path);
+  await ask("USER ADD op PASSWORD op-password ROLES cluster,reader GRANT * * admin");
+  await ask("AUTH op op-password");
+  const restored = await runMain(["restore", place.path, "--replace", "--target", server.address], "", login);
+  expect([restored.err, await ask("GET a")]).toEqual([containing("lacks the right write"), "1"]);
+});
+
 test("a restore among users changes none of them without --users, and revives no token", async () => {
   using place = temporaryDirectory();
   await using server = await serve({ shards: 1 });

@@ -23,6 +23,7 @@ test.each([
   ["envelopedb_encryption_key_file", "ENCRYPTION_KEY_FILE"],
   ["ENVELOPEDB_BACKUP_KEYFILE", "BACKUP_KEY_FILE"],
   ["ENVELOPEDB_TLS_CLIENTS", "TLS_CLIENT"],
+  ["ENVELOPEDB_TLS_CERT", "TLS_CERTIFICATE"],
   ["ENVELOPEDB_TSL_PEER", "TLS_PEER"],
   ["ENVELOPEDB_SHARD", "SHARDS"],
 ])("%s is refused as a misspelling of %s", (name, meant) => {

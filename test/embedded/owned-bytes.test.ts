@@ -84,7 +84,11 @@ const READS = {
   "indexes.list": async ({ bucket }) => (await bucket.indexes.list()).map(({ prefixes }) => prefixes),
   versions: ({ bucket }) => eachKey((key) => all(bucket.versions(key))),
   changes: ({ bucket, before, version }) => all(bucket.changes(before, version)),
-  watch: ({ bucket, since }) => firstOf(bucket.watch({ prefix: "" }, { since, previous: true })),
+  // A token may hold the time at which it was made.
+  watch: async ({ bucket, since }) =>
+    (await firstOf(bucket.watch({ prefix: "" }, { since, previous: true }))).map((one) =>
+      Object.assign(one, { token: "" }),
+    ),
   "keys that are tuples": ({ db, other, options }) =>
     all(db.bucket(other.name, { ...options, keys: "tuple" }).scan({ prefix: ["tuple"] })),
   "ledger.records": ({ ledger }) => all(ledger.ledger.records()),

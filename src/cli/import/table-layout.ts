@@ -90,8 +90,8 @@ function triedOn(sample: string, input: LayoutInput): Tried[] {
 }
 
 /**
- * Whether the first lines of a table without a header, which begin with `#`, are comments or records. A line with all
- * the cells of a record is never skipped, so a mixture is refused. `hasEnd`: the sample has other lines below them.
+ * Whether the first lines of a table without a header, which begin with `#`, are comments or records. A line that may
+ * be a record is never skipped, so a mixture is refused. `hasEnd`: the sample has other lines below them.
  */
 function areComments(
   marked: readonly string[],
@@ -99,19 +99,22 @@ function areComments(
   input: LayoutInput,
   hasEnd: boolean,
 ): boolean {
-  const isWhole = (line: string): boolean => {
+  const mayBeRecord = (line: string): boolean => {
     const row: string[] = line.includes('"')
       ? (parseAtOnce(line, csvForm(separator, input))[0] ?? [])
       : line.split(separator);
     const isHeader = row.join().replace(/^#+\s*/, "") === columns.join();
-    return !isHeader && row.length >= columns.length && row.slice(columns.length).join("") === "";
+    // A record may lack its last cells.
+    const leastCount = PLAIN_COMMENT.test(line) ? columns.length : Math.min(2, columns.length);
+    return !isHeader && row.length >= leastCount && row.slice(columns.length).join("") === "";
   };
   const first = marked.filter((line) => line.trim() !== "").slice(0, ROWS_TRIED);
-  if (2 * first.filter(isWhole).length >= first.length && !first.some((line) => PLAIN_COMMENT.test(line))) return false;
-  const wholeAt = marked.findIndex((line) => line.trim() !== "" && isWhole(line));
+  if (2 * first.filter(mayBeRecord).length >= first.length && !first.some((line) => PLAIN_COMMENT.test(line)))
+    return false;
+  const wholeAt = marked.findIndex((line) => line.trim() !== "" && mayBeRecord(line));
   if (wholeAt < 0 && hasEnd) return true;
   if (wholeAt < 0) throw onlyComments(marked);
-  const doubt = `line ${wholeAt + 1} begins with # like a comment, but has all the cells of a record`;
+  const doubt = `line ${wholeAt + 1} begins with # like a comment, but has the cells of a record`;
   throw new EnvelopeError("INVALID_ARGUMENT", `${doubt}; ${COMMENTS_ADVICE}, or say --all-rows if there are none`);
 }
 

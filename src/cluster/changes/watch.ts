@@ -8,6 +8,7 @@
  */
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import { withKeyType } from "../../core/key-types.ts";
+import { stampMilliseconds } from "../../core/stamp.ts";
 import type { FeedPage, NumberedChange } from "../../record/feed-format.ts";
 import { expiryBy } from "../routing/own-times.ts";
 import type { FeedRead, FeedTail } from "./feed-tail.ts";
@@ -25,8 +26,8 @@ interface Cursor {
 export interface WatchTime {
   /** See `ClusterTime`. */
   readonly aheadMs: number;
-  /** The end of a token that is made now. */
-  tokenEnd(): string;
+  /** The end of a token whose last change has this time. Without one, the token is made now. */
+  tokenEnd(timeMs?: number): string;
 }
 
 /** Converts a stamp without arithmetic on big integers. */
@@ -155,8 +156,13 @@ export class Watch implements RunningWatch {
   #deliver(cursor: Cursor, changes: readonly NumberedChange[], through: number): void {
     const at = cursor.tail.shard - this.#firstShard;
     const before = this.#tokenPrefix + this.#fields(0, at);
-    const after = this.#fields(at + 1, this.#cursors.length) + this.#time.tokenEnd();
-    const page = changes.map((one) => this.#shown(one, before + tokenField(one.sequence) + after));
+    const after = this.#fields(at + 1, this.#cursors.length);
+    // In a single shard, all watches give a change the same token.
+    const now = this.#cursors.length > 1 ? this.#time.tokenEnd() : null;
+    const page = changes.map((one) => {
+      const end = now ?? this.#time.tokenEnd(stampMilliseconds(one.change.stampHigh, one.change.stampLow));
+      return this.#shown(one, before + tokenField(one.sequence) + after + end);
+    });
     cursor.position = through;
     this.#nextCursor = at + 1;
     this.#sink.page(page, page[page.length - 1]!.token);

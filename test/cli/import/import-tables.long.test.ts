@@ -2,17 +2,17 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { recordsOf } from "../../../src/cli/import/input-records.ts";
 import { runImport } from "../../../src/cli/import/import.ts";
+import { recordsOf } from "../../../src/cli/import/input-records.ts";
+import { keyTemplate } from "../../../src/cli/import/record-key.ts";
 import { recordsTask } from "../../../src/cli/import/records-task.ts";
+import { ReplacedRecords } from "../../../src/cli/import/replaced-records.ts";
 import { importKeys } from "../../../src/cli/import/sources/import-keys.ts";
 import { parseTargets } from "../../../src/client/target.ts";
-import { keyTemplate } from "../../../src/cli/import/record-key.ts";
-import { ReplacedRecords } from "../../../src/cli/import/replaced-records.ts";
 import { Random } from "../../../src/core/random.ts";
+import { scaled } from "../../scale.ts";
 import { temporaryDirectory } from "../run-main.ts";
 import { contents, type Served, serve } from "./served-database.ts";
-import { scaled } from "../../scale.ts";
 
 const directory = temporaryDirectory();
 let server: Served;
@@ -444,6 +444,7 @@ describe("comments above a table", () => {
     const colours = "#f00,red\n#0f0,green\n";
     expect((await load(colours, "--key id --columns id,name")).keys).toEqual(["#0f0", "#f00"]);
     expect((await load(`${colours}none,x\n`, "--key id --columns id,name")).keys).toEqual(["#0f0", "#f00", "none"]);
+    expect((await load(`${colours}a,x,1\nb,y,2\n`, given)).keys).toEqual(["#0f0", "#f00", "a", "b"]);
     expect((await load(`#,id\n${colours}none,x\n`)).keys).toEqual(["green", "red", "x"]);
   });
 });

@@ -4,9 +4,9 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { runMain, temporaryDirectory } from "../../cli/run-main.ts";
+import { until } from "../../until.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { PeerLink } from "./peer-links.ts";
-import { until } from "../../until.ts";
 
 let cluster: TestCluster | null = null;
 
@@ -97,6 +97,8 @@ test("with users, a node joins only after cluster add, also after its removal an
   await expectNotAdmitted(2, throughSecond);
   expect((await asRoot("cluster", "status")).out).not.toContain("n3");
 
+  expect(await asRoot("cluster", "add", "n3", "127.0.0.1:1")).toMatchObject({ code: 0 });
+  await expectNotAdmitted(2);
   expect(await asRoot("cluster", "add", "n3", cluster.peerAddressOf(2))).toMatchObject({ code: 0 });
   await cluster.restart(2);
   await until(async () => (await asRoot("cluster", "remove", "n3")).code === 0);
