@@ -26,8 +26,10 @@ interface Cursor {
 export interface WatchTime {
   /** See `ClusterTime`. */
   readonly aheadMs: number;
-  /** The end of a token whose last change has this time. Without one, the token is made now. */
-  tokenEnd(timeMs?: number): string;
+  /** No change that this node knows of is later. */
+  latestMs(): number;
+  /** The end of a token none of whose changes is later than this. */
+  tokenEnd(timeMs: number): string;
 }
 
 /** Converts a stamp without arithmetic on big integers. */
@@ -48,6 +50,8 @@ export class Watch implements RunningWatch {
   /** The token of the last page that had no changes; empty before the first page. */
   #lastToken = "";
   #nextCursor = 0;
+  /** The time of the newest change that was delivered. This node's replicas may not have it. */
+  #changedMs = 0;
   /** The watch's changes in the batch of notices that is being read. */
   #offered: NumberedChange[] | null = null;
 
@@ -127,7 +131,7 @@ export class Watch implements RunningWatch {
     const token = this.#tokenPrefix + this.#fields(0, this.#cursors.length);
     if (token === this.#lastToken || this.isStopped || !this.#sink.mayLeave(0)) return;
     this.#lastToken = token;
-    this.#sink.page([], token + this.#time.tokenEnd());
+    this.#sink.page([], token + this.#presentEnd());
   }
 
   #mayDeliver(changes: readonly NumberedChange[] = []): boolean {
@@ -157,8 +161,10 @@ export class Watch implements RunningWatch {
     const at = cursor.tail.shard - this.#firstShard;
     const before = this.#tokenPrefix + this.#fields(0, at);
     const after = this.#fields(at + 1, this.#cursors.length);
+    const last = changes.at(-1)!.change;
+    this.#changedMs = Math.max(this.#changedMs, stampMilliseconds(last.stampHigh, last.stampLow));
     // In a single shard, all watches give a change the same token.
-    const now = this.#cursors.length > 1 ? this.#time.tokenEnd() : null;
+    const now = this.#cursors.length > 1 ? this.#presentEnd() : null;
     const page = changes.map((one) => {
       const end = now ?? this.#time.tokenEnd(stampMilliseconds(one.change.stampHigh, one.change.stampLow));
       return this.#shown(one, before + tokenField(one.sequence) + after + end);
@@ -166,6 +172,10 @@ export class Watch implements RunningWatch {
     cursor.position = through;
     this.#nextCursor = at + 1;
     this.#sink.page(page, page[page.length - 1]!.token);
+  }
+
+  #presentEnd(): string {
+    return this.#time.tokenEnd(Math.max(this.#changedMs, this.#time.latestMs()));
   }
 
   #shown({ change }: NumberedChange, token: string): WatchedChange {
