@@ -2023,7 +2023,7 @@ var init_known_options = __esm(() => {
       onProgress: FUNCTION,
       s3Endpoint: TEXT,
       s3Region: TEXT,
-      encryptionKey: SECRET
+      encryptionKey: either(SECRET, NULL)
     },
     salvage: { encryptionKey: SECRET, keepDoubtful: FLAG, report: TEXT, onProgress: FUNCTION }
   };
@@ -4203,7 +4203,8 @@ var init_binary_reply_format = __esm(() => {
       localReads: optional(listOf(words)),
       localWrites: optional(listOf(words))
     }),
-    moveCount: optional(count)
+    moveCount: optional(count),
+    databaseId: optional(words)
   });
   TOPOLOGY = {
     write: (into, reply) => topology.write(into, reply.topology),
@@ -4715,12 +4716,15 @@ __export(exports_open_socket, {
 import { connect as connectPlain, isIP } from "node:net";
 import { connect as connectTls } from "node:tls";
 async function openSocketChannel(settings, address, events) {
-  const credentials = await inTime(credentialsOf(settings), settings.connectTimeoutMs, address);
+  const { closing } = events;
+  const credentials = await inTime(credentialsOf(settings), settings.connectTimeoutMs, address, closing);
+  if (closing?.aborted === true)
+    throw new UnavailableError(`${address}: ${CLOSED}`);
   return new Promise((resolve, reject) => {
     const target = parseTarget(address);
     const socket = OWN_SERVERS.get(address)?.() ?? dial(target, settings);
     const fail = (error) => {
-      clearTimeout(timer);
+      endWait();
       socket.removeAllListeners();
       socket.on("error", () => {
         return;
@@ -4730,7 +4734,7 @@ async function openSocketChannel(settings, address, events) {
     };
     const unavailable = (reason) => fail(new UnavailableError(`${address}: ${reason}`));
     const { connectTimeoutMs } = settings;
-    const timer = setTimeout(() => unavailable(`no greeting within ${connectTimeoutMs} ms`), connectTimeoutMs);
+    const endWait = limitWait("greeting", connectTimeoutMs, closing, unavailable);
     socket.once("error", (error) => unavailable(settings.tls === undefined ? error.message : handshakeFault(error)));
     socket.once("close", () => unavailable("the node closed the connection"));
     socket.once(settings.tls === undefined ? "connect" : "secureConnect", () => {
@@ -4740,7 +4744,7 @@ async function openSocketChannel(settings, address, events) {
       const hello = { settings, credentials };
       const channel = new SocketChannel(address, socket, events, hello, {
         welcomed: () => {
-          clearTimeout(timer);
+          endWait();
           resolve(channel);
         },
         refused: fail
@@ -4748,16 +4752,25 @@ async function openSocketChannel(settings, address, events) {
     });
   });
 }
-async function inTime(credentials, ms, address) {
-  let timer;
+async function inTime(credentials, ms, address, closing) {
+  let endWait;
   const tooLate = new Promise((_, reject) => {
-    timer = setTimeout(() => reject(new UnavailableError(`${address}: no token within ${ms} ms`)), ms);
+    endWait = limitWait("token", ms, closing, (reason) => reject(new UnavailableError(`${address}: ${reason}`)));
   });
   try {
     return await Promise.race([credentials, tooLate]);
   } finally {
-    clearTimeout(timer);
+    endWait?.();
   }
+}
+function limitWait(awaited, ms, closing, giveUp) {
+  const timer = setTimeout(() => giveUp(`no ${awaited} within ${ms} ms`), ms);
+  const onClosing = () => giveUp(CLOSED);
+  closing?.addEventListener("abort", onClosing);
+  return () => {
+    clearTimeout(timer);
+    closing?.removeEventListener("abort", onClosing);
+  };
 }
 async function credentialsOf({ user, password, token }) {
   if (token === undefined) {
@@ -4783,7 +4796,7 @@ function dial({ host, port }, { tls }) {
     ...key === undefined ? {} : { key }
   });
 }
-var KEEPALIVE_MS = 4000;
+var KEEPALIVE_MS = 4000, CLOSED = "the database was closed";
 var init_open_socket = __esm(() => {
   init_connection_faults();
   init_errors2();
@@ -4993,6 +5006,30 @@ var init_random = __esm(() => {
   init_assert();
 });
 
+// src/client/transport/database-identity.ts
+class DatabaseIdentity {
+  #id;
+  #reports = new Map;
+  admits(link, id) {
+    if (id === undefined)
+      return true;
+    this.#reports.set(link, id);
+    const isConfirmed = [...this.#reports].some(([{ isGiven }, reported]) => isGiven && reported === this.#id);
+    if (link.isGiven && !isConfirmed)
+      this.#id = id;
+    if (this.#id === undefined)
+      return true;
+    for (const [other, reported] of this.#reports)
+      if (reported !== this.#id)
+        other.close(FOREIGN);
+    return id === this.#id;
+  }
+  forget(link) {
+    this.#reports.delete(link);
+  }
+}
+var FOREIGN = "the node belongs to another database than the given addresses; check the addresses that the nodes announce";
+
 // src/client/transport/node-pool.ts
 class NodePool {
   #host;
@@ -5004,7 +5041,7 @@ class NodePool {
   #probed = new Set;
   #opening = 0;
   #failures = 0;
-  #isClosed = false;
+  #closing = new AbortController;
   constructor(address, name, host) {
     this.#host = host;
     this.address = address;
@@ -5018,6 +5055,9 @@ class NodePool {
   }
   get isOpening() {
     return this.#opening > 0;
+  }
+  get #isClosed() {
+    return this.#closing.signal.aborted;
   }
   has(channel) {
     return this.#channels.includes(channel);
@@ -5055,7 +5095,7 @@ class NodePool {
     this.#openOne();
   }
   close(reason) {
-    this.#isClosed = true;
+    this.#closing.abort();
     for (const channel of [...this.#channels])
       channel.close(reason);
   }
@@ -5063,17 +5103,32 @@ class NodePool {
     this.#opening += 1;
     let opened = null;
     let hasEnded = false;
+    let refusal;
+    const { identity, isGiven } = this.#host;
+    const link = {
+      isGiven,
+      close(reason) {
+        refusal = reason;
+        opened?.close(reason);
+      }
+    };
     try {
       opened = await this.#host.open(this.address, {
-        learned: (topology, node) => this.#host.events.learned(topology, node),
+        closing: this.#closing.signal,
+        learned: (topology, node) => {
+          if (identity.admits(link, topology.databaseId))
+            this.#host.events.learned(topology, node);
+        },
         silent: () => this.#host.events.silent(),
         closed: (reason) => {
           hasEnded = true;
+          identity.forget(link);
           this.failure = new UnavailableError(reason);
           this.#ended(opened);
         }
       });
     } catch (cause) {
+      identity.forget(link);
       this.#opening -= 1;
       this.#failed(cause);
       return;
@@ -5081,6 +5136,8 @@ class NodePool {
     this.#opening -= 1;
     if (this.#isClosed)
       opened.close("the database was closed");
+    else if (refusal !== undefined)
+      opened.close(refusal);
     if (this.#isClosed || hasEnded) {
       this.#host.events.failed(this);
       return;
@@ -5122,6 +5179,7 @@ class Nodes {
   #settings;
   #open;
   #events;
+  #identity = new DatabaseIdentity;
   random = new Random(crypto.getRandomValues(new Uint32Array(1))[0] ?? 1);
   #pools = [];
   #waiters = new Set;
@@ -5242,9 +5300,9 @@ class Nodes {
     return null;
   }
   #add(address, name) {
-    const { connectionsPerNode } = this.#settings;
+    const { connectionsPerNode, nodes } = this.#settings;
     const host = { open: this.#open, events: this.#events, random: this.random, channelsMax: connectionsPerNode };
-    this.#pools.push(new NodePool(address, name, host));
+    this.#pools.push(new NodePool(address, name, { ...host, identity: this.#identity, isGiven: nodes.includes(address) }));
   }
   #learn({ members }) {
     for (const { name, clientAddress } of members) {
@@ -5276,7 +5334,11 @@ class Nodes {
     this.#near = this.#pools.filter((pool) => rackOf(pool) !== undefined && racks.has(rackOf(pool)));
   }
   #opened(pool, channel) {
-    this.#pools = this.#pools.filter((other) => other === pool || other.name !== pool.name || other.isOpen || other.isOpening);
+    const isSpare = (other) => other.name === pool.name && !other.isOpen && !other.isOpening;
+    for (const other of this.#pools)
+      if (isSpare(other) && this.#settings.nodes.includes(other.address))
+        other.name = null;
+    this.#pools = this.#pools.filter((other) => !isSpare(other));
     this.#findNear();
     this.#resolveWaiters(channel, () => true);
   }
@@ -12341,9 +12403,9 @@ class TransactionAttempt {
     const outcome = await this.#caller.openCalls.requesting(this.send(request));
     if (outcome.kind === "lost")
       throw nodeLost(outcome.reason);
-    if (outcome.reply.type === "error")
-      throw errorFrom(outcome.reply);
-    return expected(outcome.reply, [type]);
+    if (outcome.reply.type !== "error")
+      return expected(outcome.reply, [type]);
+    throw outcome.reply.retry === "unknown" ? nodeLost(outcome.reply.message) : errorFrom(outcome.reply);
   }
 }
 function leaderFor(routes, request) {

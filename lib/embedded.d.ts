@@ -271,8 +271,11 @@ interface BackupOptions {
     readonly onProgress?: (keys: number) => void;
     readonly s3Endpoint?: string;
     readonly s3Region?: string;
-    /** Encrypts the backup: 32 bytes, or the text of `envelopedb keygen`. The key of `open` does not apply here. */
-    readonly encryptionKey?: string | Uint8Array;
+    /**
+     * Encrypts the backup: 32 bytes, or the text of `envelopedb keygen`. The key of `open` does not apply here. An
+     * encrypted database needs this option; null asks for an unencrypted backup.
+     */
+    readonly encryptionKey?: string | Uint8Array | null;
 }
 interface BackupInfo {
     /** Selects this backup in `envelopedb restore --backup`. */
