@@ -198,7 +198,7 @@ export const PROBES: Record<string, Probe> = {
     async use(cell) {
       const { cluster, bucket, db } = cell;
       const [place, copy] = [join(cluster.directory, cell.spare), cell.spare];
-      await run(cell, "backup", place, "--bucket", bucket);
+      await run(cell, "backup", place, "--plain", "--bucket", bucket);
       await run(cell, "restore", place, "--bucket", bucket, "--as", copy);
       expect(await contents(db, copy)).toEqual([`first=${FIRST}`]);
       await expectKind(cell, copy);
