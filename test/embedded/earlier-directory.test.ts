@@ -201,6 +201,18 @@ test("a directory from before groups keeps its spread bucket, and begins a new o
   expect(places).toMatchObject({ orders: { width: 4 }, fresh: { width: 1 }, grouped: { group: "app", shard: 0 } });
 });
 
+// The process was killed, so all of it is replayed. In its atomic batch, an increment of `ann` had failed.
+test("a directory from before whole batches keeps a partial one, and a unique value of another type", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-96a6ce48.tar.gz")).bytes()).extract(path);
+  await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
+  const users = server.database.bucket("users");
+  expect(await users.getMany(["ann", "odd", "kept"])).toEqual([{ mail: "a" }, { mail: 7 }, { mail: "k" }]);
+  await expect(users.put("twin", { mail: "k" })).rejects.toMatchObject({ code: "DUPLICATE" });
+  await expect(users.put("other", { mail: 8 })).rejects.toThrow("byMail");
+});
+
 longTest("a directory from before the cluster's number of replicas stores that of the settings", async () => {
   using directory = temporaryDirectory();
   const { path } = directory;
