@@ -2021,6 +2021,13 @@ export declare type FindResponse = Message<"envelopedb.v1.FindResponse"> & {
    * @generated from field: optional uint32 offset = 4;
    */
   offset?: number | undefined;
+
+  /**
+   * The values that were read for this page.
+   *
+   * @generated from field: uint64 examined = 5;
+   */
+  examined: bigint;
 };
 
 /**

@@ -84,6 +84,18 @@ func TestEmptyingABucketIsNotRepeatedAfterALostReply(t *testing.T) {
 	check(t, outcome(db.EmptyBucket(t.Context(), "b")), "UNKNOWN_OUTCOME unknown")
 }
 
+func TestAPageTellsItsIndexAndTheExaminedValuesIfTheNodeDoes(t *testing.T) {
+	found := func(end ...any) func(exchange) {
+		return func(e exchange) { e.reply(wire.Found, append([]any{[]any{}, "next"}, end...)...) }
+	}
+	db, _ := connectFake(t, Config{}, script{wire.Find: inTurn(found("by", 21), found(nil, 3), found("by"))})
+	for _, wanted := range []string{"{[] next by 21}", "{[] next  3}", "{[] next by 0}"} {
+		page, err := db.Bucket("b").Page(t.Context(), Query[string]{})
+		check(t, outcome(err), "<nil>")
+		check(t, page, wanted)
+	}
+}
+
 func TestASilentNodeIsGivenUp(t *testing.T) {
 	answers := script{wire.Operation: inTurn(silent, done), wire.Ping: inTurn(silent)}
 	db, _ := connectFake(t, Config{Silence: 100 * time.Millisecond}, answers)

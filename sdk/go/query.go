@@ -157,19 +157,37 @@ func (b Bucket[K, V]) Find(ctx context.Context, query Query[K]) iter.Seq2[Entry[
 	}
 }
 
-// FindPage returns one page of a query, and the cursor for [Query].After. Only an empty cursor marks the end.
-func (b Bucket[K, V]) FindPage(ctx context.Context, q Query[K]) (entries []Entry[K, V], cursor string, err error) {
-	page, failed := b.find(ctx, q)
+// A Page is one page of a query.
+type Page[K Key, V any] struct {
+	Entries []Entry[K, V]
+	// Cursor is the [Query].After of the next page. Only an empty cursor marks the end.
+	Cursor string
+	// Index is the index that was used. It is empty if the keys were scanned.
+	Index string
+	// Examined is the number of values that were read for the page.
+	Examined int64
+}
+
+// Page returns one page of a query, and tells how it was found.
+func (b Bucket[K, V]) Page(ctx context.Context, q Query[K]) (Page[K, V], error) {
+	found, failed := b.find(ctx, q)
 	if failed != nil {
-		return nil, "", failed
+		return Page[K, V]{}, failed
 	}
-	entries = make([]Entry[K, V], len(page.Entries))
-	for i, stored := range page.Entries {
+	entries := make([]Entry[K, V], len(found.Entries))
+	for i, stored := range found.Entries {
+		var err error
 		if entries[i], err = b.entryOf(stored, q.KeysOnly); err != nil {
-			return nil, "", err
+			return Page[K, V]{}, err
 		}
 	}
-	return entries, page.Text, nil
+	return Page[K, V]{Entries: entries, Cursor: found.Text, Index: found.Index, Examined: found.Int}, nil
+}
+
+// FindPage returns only the entries and the cursor of [Bucket.Page].
+func (b Bucket[K, V]) FindPage(ctx context.Context, q Query[K]) (entries []Entry[K, V], cursor string, err error) {
+	page, err := b.Page(ctx, q)
+	return page.Entries, page.Cursor, err
 }
 
 // CountFound returns the number of results of a query, whatever its Limit and After.

@@ -32,11 +32,12 @@ const (
 type Reply struct {
 	Type     Type
 	Flag     bool  // Also isLast of a page, and isCut of entries.
-	Int      int64 // Also a session, a count, an expiry, and the advice of an error.
+	Int      int64 // Also a session, a count, an expiry, the examined values of a page, and the advice of an error.
 	Version  uint64
 	Bytes    []byte
 	Text     string // A token, a cursor, or the message of an error.
 	Code     string
+	Index    string // The index that has found a page.
 	Items    []Reply
 	Entries  []Entry
 	Buckets  []Bucket
@@ -129,6 +130,12 @@ func (d *decoder) reply(r *Reply) {
 	case Found:
 		if r.Entries = recordsOf(d, d.entry); d.isPresent() {
 			r.Text = d.text()
+		}
+		if d.hasMore() && d.isPresent() {
+			r.Index = d.text()
+		}
+		if d.hasMore() {
+			r.Int = d.int()
 		}
 	case Neighbours:
 		r.Entries = recordsOf(d, func(hit *Entry) {

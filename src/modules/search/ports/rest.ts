@@ -116,13 +116,19 @@ export const FIND_ROUTES: readonly Route[] = [
       entries: z.array(ENTRY),
       cursor: z.string().nullable().describe("Null on the last page."),
       index: USED,
+      examined: z.int().describe("The values that were read for this page."),
     }),
     handle: async ({ params, body, caller }) => {
-      const { entries, cursor, index } = await askAbout(caller, "find", {
+      const {
+        entries,
+        cursor,
+        index,
+        examined = 0,
+      } = await askAbout(caller, "find", {
         ...params,
         ...split({ ...body, after: body.after || null }),
       });
-      return { entries: entries.map((entry) => entryJson(entry, body.keysOnly)), cursor, index };
+      return { entries: entries.map((entry) => entryJson(entry, body.keysOnly)), cursor, index, examined };
     },
   }),
   route("countFound", "POST /v1/buckets/{bucket}/count", {

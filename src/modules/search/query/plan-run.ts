@@ -16,6 +16,8 @@ export interface Answered {
   readonly cursor: string | null;
   /** Null if the keys were scanned. */
   readonly index: string | null;
+  /** The values that all runs of the query have read. */
+  readonly examined: number;
 }
 
 /** Bounds the first steps of each plan, besides the node's own bound. Rivals begin with short steps. */
@@ -25,6 +27,9 @@ export function firstVisitsMax({ rival }: Query): number {
 
 export class PlanRun {
   readonly planned: IndexPlan;
+  /** The values that its steps have read, and those among them that were of no use. */
+  examinedCount = 0;
+  rejectedCount = 0;
   readonly #rounds: ReturnType<typeof runQuery>;
   #next: IteratorResult<readonly ShardStep[], Page>;
 
@@ -44,19 +49,32 @@ export class PlanRun {
     return this.#next.value;
   }
 
+  /** Whether a step has ended in the middle of a walk, which the next round continues. */
+  get isMidway(): boolean {
+    return this.steps.some(({ step }) => step.from !== null);
+  }
+
   /** Takes the answers to `steps`. If a shard cannot use the index, it returns that answer and does not advance. */
   take(answers: readonly (QueryAnswer | Unready)[]): Unready | undefined {
     assert(answers.length === this.steps.length, "each step of a round has one answer");
+    for (const answer of answers) {
+      if (isUnready(answer)) continue;
+      const { examinedCount = 0, matchCount } = answer;
+      this.examinedCount += examinedCount;
+      // A count may have matches whose values it has not read.
+      this.rejectedCount += Math.max(0, examinedCount - matchCount);
+    }
     const unready = answers.find(isUnready);
     if (unready === undefined) this.#next = this.#rounds.next(answers as readonly QueryAnswer[]);
     return unready;
   }
 
-  result(): Answered {
+  /** `examined` includes the values that other runs of the query have read. */
+  result(examined: number): Answered {
     assert(this.#next.done === true, "only a run that is done has a page");
     const { plan, index } = this.planned;
     const page = this.#next.value;
     const cursor = page.hasMore ? cursorAt(plan, page.hits.at(-1)!.position) : null;
-    return { page, plan, cursor, index: index?.name ?? null };
+    return { page, plan, cursor, index: index?.name ?? null, examined };
   }
 }

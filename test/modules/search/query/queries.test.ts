@@ -265,6 +265,71 @@ test("no unnamed index changes a result: all plans agree with a filter over all 
   expect(planCount).toBeGreaterThan(100);
 });
 
+test("a late rival has the hits, the positions, the cursor, the count and the groups of its plan", () => {
+  const conditions = fc.record(
+    { s: condition("s"), n: condition("n"), b: condition("b"), t: condition("t") },
+    { requiredKeys: ["n"] },
+  );
+  const questions = fc.tuple(query, conditions, fc.constantFrom(undefined, undefined, "s", "n"), fc.boolean());
+  const documents = fc.array(document, { minLength: 20, maxLength: 40 });
+  const indexes = fc.shuffledSubarray(INDEXES, { minLength: 3 });
+  let hitCount = 0;
+  const property = fc.property(documents, indexes, fc.array(questions, { minLength: 12 }), (values, all, asked) => {
+    const shards = [new MemoryRows(), new MemoryRows()];
+    for (const [n, value] of values.entries()) shards[n % 2].put(`k${n}`, value);
+    const outcomeOf = (plan, after, limit) => {
+      const { hits, hasMore, matchCount, groups } = run(shards, plan, { after, limit, keysOnly: false }, 9);
+      hitCount += hits.length;
+      if (groups !== undefined) return new Map(groups);
+      return limit === 0 ? matchCount : [hits.map(({ position }) => cursorAt(plan, position)), hasMore];
+    };
+    for (const [options, where, countBy, scan] of asked) {
+      const planned = caught(() => planQuery(all, { ...options, where, scan }, [""], [], countBy));
+      for (const { plan } of planned.plans ?? []) {
+        const [second] = countBy ? [] : run(shards, plan, { after: null, limit: 1, keysOnly: true }, 1000).hits;
+        for (const rival of planned.lateRivalsOf(plan))
+          for (const [after, limit] of countBy
+            ? [[null, 0]]
+            : [
+                [null, 0],
+                [null, 100],
+                [second?.position ?? null, 2],
+              ])
+            expect(outcomeOf(rival.plan, after, limit)).toEqual(outcomeOf(plan, after, limit));
+      }
+    }
+  });
+  fc.assert(property, { seed: newSeed(), numRuns: scaled(60) });
+  expect(hitCount).toBeGreaterThan(0);
+});
+
+test("late rivals are at most three, and each restricts a field that no earlier plan has together with its others", () => {
+  const rivalsOf = (names: string[], options) => {
+    const fieldsOf = (name) => Object.fromEntries([...name].map((field) => [field, "number"]));
+    const all = names.map((name, at) => ({ ...parseDefinition(name, { fields: fieldsOf(name) }), number: at + 1 }));
+    const { plans, lateRivalsOf } = planQuery(all, options, [""]);
+    return lateRivalsOf(plans[0].plan).map(({ index }) => index.name);
+  };
+  const where = { a: 1, b: 1, c: 1, d: 1, e: 1 };
+  expect(rivalsOf(["a", "b", "c", "d", "e"], { where })).toEqual(["b", "c", "d"]);
+  expect(rivalsOf(["ab", "a", "ba", "cd", "d", "bc", "x"], { where })).toEqual(["cd", "bc"]);
+  expect(rivalsOf(["a", "b"], { where, index: "a" })).toEqual([]);
+  expect(rivalsOf(["a", "b"], { where: { a: 1, b: { ne: 1 } } })).toEqual([]);
+});
+
+test.each([
+  [{ where: { c: 1 } }, '"by_c", { fields: { c: "number" } }). With'],
+  [{ orderBy: "at" }, '"by_at", { fields: { at: "string" } }), or with "number" or "boolean" if the field has'],
+  [
+    { where: { c: 1 }, orderBy: "a.t" },
+    '"by_c_a_t", { fields: { c: "number", "a.t": "string" } }), or with "number" or "boolean" if $.a.t has',
+  ],
+  [{ where: { at: { gt: 1 }, c: "x" }, orderBy: "at" }, '"by_c_at", { fields: { c: "string", at: "number" } }). With'],
+  [{ where: { at: { gt: 1 } }, orderBy: "at" }, '"by_at", { fields: { at: "number" } }). With'],
+])("the advice for %j is an index that also gives the order", (options, advice) => {
+  expect(() => planQuery([], options, [""])).toThrow(advice);
+});
+
 test("every plan of countBy gives the groups of a filter over all documents", () => {
   const documents = fc.array(document, { maxLength: 30, size: "max" });
   const questions = fc.array(
