@@ -5,7 +5,7 @@
 import type { NodeModule } from "../cluster/node-module.ts";
 import { SEARCH } from "../modules/search/node.ts";
 import { FIND_HANDLERS } from "../modules/search/ports/binary.ts";
-import type { RequestHandlers } from "../server/binary/module-requests.ts";
+import type { ModuleHandlers } from "../server/binary/module-requests.ts";
 import { LIBRARIES } from "../modules/scripts/node/library-catalog.ts";
 import { SCRIPTS } from "../modules/scripts/node.ts";
 import { QUORUM } from "../modules/quorum/node.ts";
@@ -15,6 +15,7 @@ import { SCHEMAS } from "../modules/schemas/node.ts";
 import { SCHEMA_HANDLERS } from "../modules/schemas/ports/binary.ts";
 import { CACHE } from "../modules/cache/node.ts";
 import { QUEUES } from "../modules/queues/node.ts";
+import { putsOfJob } from "../modules/queues/ports/adding.ts";
 import { QUEUE_HANDLERS } from "../modules/queues/ports/binary.ts";
 
 /** Their parts tick in this order, so a change of it changes the run of every simulator seed. */
@@ -29,9 +30,10 @@ export const NODE_MODULES: readonly NodeModule[] = [
   QUEUES,
 ];
 
-export const REQUEST_HANDLERS: RequestHandlers = {
+export const REQUEST_HANDLERS: ModuleHandlers = {
   ...FIND_HANDLERS,
   ...INTEGRITY_HANDLERS,
   ...SCHEMA_HANDLERS,
   ...QUEUE_HANDLERS,
+  putsOfJob,
 };

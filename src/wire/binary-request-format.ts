@@ -26,6 +26,7 @@ import type {
   SettingTexts,
 } from "./binary-messages.ts";
 import { decodeOnce, decodeOperation, encodeOnce, encodeOperation } from "./binary-operation-format.ts";
+import { DRAFT_REQUESTS, draft, inheritedLocks } from "./draft-format.ts";
 import { FIND_REQUESTS } from "./find-request-format.ts";
 import { type PackReader, packArray, packBoolean, packInteger, packText } from "./message-pack.ts";
 import {
@@ -227,8 +228,11 @@ function closeRequest<Request extends OperationRequest | BatchRequest>(
 }
 
 const TRANSACTION_REQUESTS = {
-  /** Given the number of a transaction that has failed, it repeats that transaction. */
-  begin: [17, { deadlineMs, transaction, timeoutMs: count }],
+  /**
+   * Given the number of a transaction that has failed, it repeats that transaction. It continues a `draft`, or first
+   * takes the `locks` of a draft that has met a conflict.
+   */
+  begin: [17, { deadlineMs, transaction, timeoutMs: count, draft: optional(draft), locks: optional(inheritedLocks) }],
   /** `results` of the first operations, as many as fit into a reply. The others were not executed. */
   step: [18, { deadlineMs, transaction, bucket, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
   /** `entries`. */
@@ -238,6 +242,7 @@ const TRANSACTION_REQUESTS = {
   rollback: [22, { deadlineMs, transaction }],
   /** `flag`: whether the commit with this session and sequence has happened. If not, it never will. */
   settle: [23, { deadlineMs, once: requiredOnce }],
+  ...DRAFT_REQUESTS,
 } as const;
 
 export const PAST_REQUESTS = {

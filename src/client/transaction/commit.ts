@@ -5,11 +5,11 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { type RetryingCaller, expected, plainCall } from "../transport/retrying-caller.ts";
-import { UnavailableError, UnknownOutcomeError } from "../errors.ts";
+import { AbortedError, UnavailableError, UnknownOutcomeError } from "../errors.ts";
 import { CallDeadline } from "../transport/call-deadline.ts";
 import { errorFrom, deadlineError, lostError, type Outcome } from "../transport/retry-policy.ts";
 import type { SessionClaim } from "../transport/sessions.ts";
-import { type TransactionAttempt, nodeLost } from "./attempt.ts";
+import { failureFrom, type TransactionAttempt, nodeLost } from "./attempt.ts";
 
 /** At the timeout, the node withdraws a commit that still waits for a lock. The client waits so long to hear that. */
 const WITHDRAWAL_MS = 1_000;
@@ -41,14 +41,18 @@ async function send(
   deadline: CallDeadline,
 ): Promise<EnvelopeError | null> {
   if (deadline.over !== null) return deadlineError(deadline, false, null);
+  // The timer may be late, and a node knows nothing of the time of a draft.
+  if (deadline.remainingMs === 1) return new AbortedError("the transaction ran out of time; nothing was done");
   // The write may have come during the wait for a session.
   if (attempt.lateWrite !== null) return attempt.lateWrite;
-  const sent = attempt.send({ type: "commit", ...attempt.head, once: claim?.once ?? null });
+  const sent = attempt.commit(claim?.once ?? null);
   const outcome = (await deadline.race(sent)) ?? (await lateOutcome(sent, deadline));
   if (outcome instanceof EnvelopeError) return outcome;
   if (outcome.kind === "lost") return outcome.wasSent ? lostError(outcome.reason) : nodeLost(outcome.reason);
-  const reply = expected(outcome.reply, ["done", "error"]);
-  return reply.type === "error" ? errorFrom(reply) : null;
+  const reply = expected(outcome.reply, ["done", "error", "declined"]);
+  if (reply.type !== "declined") return reply.type === "error" ? errorFrom(reply) : null;
+  const refusal = await deadline.race(attempt.continueOpen().then(() => undefined, failureFrom));
+  return refusal ?? send(attempt, claim, deadline);
 }
 
 async function lateOutcome(sent: Promise<Outcome>, deadline: CallDeadline): Promise<Outcome | EnvelopeError> {

@@ -7,6 +7,12 @@ import type { Coordinator } from "../coordinator.ts";
 import type { BucketRef, Waiter } from "../api/request.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import type { Members } from "../members/members.ts";
+import type { WayFacts } from "../commit/commit-way.ts";
+import type { Commits } from "../commit/commits.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
+import type { KeyUse } from "../key-use/key-use.ts";
+import type { ShardLocks } from "./shard-locks.ts";
+import type { LockOwner } from "./wait-die-table.ts";
 
 export interface Host {
   readonly node: RoutingParts & {
@@ -15,6 +21,14 @@ export interface Host {
   };
   readonly dispatcher: Dispatcher;
   readonly coordinator: Coordinator;
+}
+
+/** What drafts use besides. */
+export interface DraftHost extends Host, Pick<WayFacts, "settledBucket"> {
+  readonly keyUse: KeyUse;
+  readonly commits: Pick<Commits, "countOneStep" | "countDraft">;
+  locksOf(group: ShardGroup): ShardLocks;
+  newOwner(): LockOwner;
 }
 
 /** The memory of a key in a transaction, besides its bytes. */

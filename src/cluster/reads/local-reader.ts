@@ -4,7 +4,7 @@
  * single keys are gathered and looked up together by `executeGathered`, before later writes can be applied. Main thread
  * only.
  *
- * A client's read of a key that no unapplied entry changes does not wait for the shard to apply (unapplied-keys.ts).
+ * A client's read of a key that no unapplied entry changes does not wait for the shard to apply (log-end.ts).
  *
  * No result is copied without room in the read's account. A read for which memory has a longer result goes to the
  * shard, which defers it (deferred-reads.ts).
@@ -41,7 +41,7 @@ import { ReadOrder } from "./read-order.ts";
 import { pageBytesOf, type ChargedRead, Reservation } from "./reservation.ts";
 import { RowCache } from "./row-cache.ts";
 import { ShardGets } from "./shard-gets.ts";
-import type { UnappliedKeys } from "./unapplied-keys.ts";
+import type { LogEnd } from "./log-end.ts";
 import type { ShardPort } from "../link/shard-port.ts";
 
 type Asked = ChargedRead &
@@ -71,7 +71,7 @@ interface ReaderParts {
   readonly port: ShardPort;
   readonly clock: Clock;
   readonly proposer: ReadersProposer;
-  readonly unapplied: UnappliedKeys;
+  readonly logEnd: LogEnd;
   readonly commits: ReadersCommits;
   readonly wake: () => void;
 }
@@ -87,7 +87,7 @@ export class LocalReader {
   readonly #deferred: DeferredReads;
   readonly #rows: RowCache;
   readonly #heads: HeadReads;
-  readonly #unapplied: UnappliedKeys;
+  readonly #logEnd: LogEnd;
   /** Statistics: reads of single keys answered from memory, and by the shard. */
   memoryCount = 0;
   shardCount = 0;
@@ -102,7 +102,7 @@ export class LocalReader {
   readonly #missedKeys = new ByteWriter();
   readonly #gateAfterLease: GateAfterLease = (begun) => (this.#leaseHolds() ? null : (begun ?? this.#roundGate()));
 
-  constructor({ raft, port, clock, proposer, unapplied, commits, wake }: ReaderParts) {
+  constructor({ raft, port, clock, proposer, logEnd, commits, wake }: ReaderParts) {
     this.#deferred = new DeferredReads(this.#reads, port.link, clock, wake);
     this.#raft = raft;
     this.#port = port;
@@ -111,7 +111,7 @@ export class LocalReader {
     this.#clock = clock;
     this.#proposer = proposer;
     this.#commits = commits;
-    this.#unapplied = unapplied;
+    this.#logEnd = logEnd;
   }
 
   get rowCacheBytes(): number {
@@ -125,7 +125,7 @@ export class LocalReader {
   /** Later reads need a new round, because this turn's has been sent. */
   closeGate(): void {
     this.#gate = null;
-    this.#unapplied.forgetApplied();
+    this.#logEnd.forgetApplied();
     if (this.#raft.role === "leader") this.#committedIndex = this.#raft.commitIndex;
   }
 
@@ -288,7 +288,7 @@ export class LocalReader {
   #passesUnapplied({ bucket, source, isStamped, query, minIndex }: GatheredRead, hash: number): boolean {
     if (source === 0 || isStamped || isCall(query)) return false;
     const raft = this.#raft;
-    return raft.role === "leader" && minIndex <= raft.commitIndex && this.#unapplied.mayBePassed(bucket, hash);
+    return raft.role === "leader" && minIndex <= raft.commitIndex && this.#logEnd.mayBePassed(bucket, hash);
   }
 
   /** Whether the account has room for the result of a read from memory. */

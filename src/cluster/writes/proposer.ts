@@ -43,8 +43,8 @@ const NOT_PROPOSED = errorResult(
 /** What reads must know of the entries that are not applied yet. */
 interface ProposalNotes {
   readonly extensions: PendingExtensions;
-  /** Gets each entry that Raft has accepted. Its bytes do not change any more. */
-  readonly unapplied: { add(index: number, term: number, bytes: Uint8Array): void };
+  /** Gets each entry that Raft has accepted, whose bytes do not change any more, or learns that it was discarded. */
+  readonly logEnd: { add(index: number, term: number, bytes: Uint8Array): void; discard(): void };
 }
 
 export class Proposer {
@@ -70,7 +70,7 @@ export class Proposer {
   #full = false;
   /** Whether the open entry should be proposed before the end of the turn. */
   entryIsFull = false;
-  readonly #unapplied: ProposalNotes["unapplied"];
+  readonly #logEnd: ProposalNotes["logEnd"];
 
   /** `turnWallMs` gives the time of a write's stamp. The writes that arrive together share it. */
   constructor(
@@ -78,10 +78,10 @@ export class Proposer {
     gathering: Gathering,
     pace: WritePace,
     turnWallMs: () => number,
-    { extensions, unapplied }: ProposalNotes,
+    { extensions, logEnd }: ProposalNotes,
   ) {
     this.extensions = extensions;
-    this.#unapplied = unapplied;
+    this.#logEnd = logEnd;
     this.#raft = raft;
     this.#gathering = gathering;
     this.#pace = pace;
@@ -113,6 +113,10 @@ export class Proposer {
   /** The index that covers all writes so far: that of the open entry, or else the log's last one. */
   get openIndex(): number {
     return this.#batch.commandCount > 0 ? this.#raft.lastIndex + 1 : this.#raft.lastIndex;
+  }
+
+  get openEntry(): Pick<ProposalBatch, "byteCount" | "tail" | "lastWrite"> {
+    return this.#batch;
   }
 
   /** The writes in the open entry whose results the shard has to compute. */
@@ -195,7 +199,7 @@ export class Proposer {
     const byteCount = this.#batch.byteCount;
     const proposed = this.#raft.propose(byteCount, (index, term) => {
       const bytes = this.#batch.seal(index, term);
-      this.#unapplied.add(index, term, bytes);
+      this.#logEnd.add(index, term, bytes);
       return bytes;
     });
     if (proposed === "notLeader") return this.abandon();
@@ -217,6 +221,7 @@ export class Proposer {
     this.extensions.clear();
     if (this.#batch.commandCount === 0) return;
     this.#batch.discard();
+    this.#logEnd.discard();
     this.entryIsFull = false;
     answerAll(this.#beginEntry(), NOT_PROPOSED);
   }

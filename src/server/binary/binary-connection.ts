@@ -26,7 +26,7 @@ import { type BinaryRequest, decodeRequest } from "../../wire/binary-request-for
 import { expand } from "../../wire/body-compression.ts";
 import { PackReader } from "../../wire/message-pack.ts";
 import type { ShownClient } from "../command-api/command-client.ts";
-import { operationCountOf } from "./rights.ts";
+import { draftBuckets, operationCountOf } from "./rights.ts";
 import { RequestTimer } from "./request-timer.ts";
 import type { ConnectionPort } from "../connection/connection-port.ts";
 import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
@@ -334,14 +334,28 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
       this.share.worked(TRACE_COST);
       return true;
     }
-    if ("bucket" in request) this.share.become(this.login.tenantName(request.bucket));
-    if (this.share.command(operationCountOf(request) * ARGUMENTS_PER_OPERATION, body.length)) return true;
+    if (this.#isWithinRate(request, body.length)) return true;
     // Credits and cancellations have no reply, so they cannot be refused.
     if (request.type === "credit" || request.type === "cancel") return true;
     // If a rollback were refused, the transaction would keep its locks until its timeout.
     if (request.type === "rollback") return true;
     this.reply(requestId, TOO_MANY_REQUESTS);
     return false;
+  }
+
+  /** Without a login each bucket is a tenant, so the writes of a draft may count for several. */
+  #isWithinRate(request: BinaryRequest, byteCount: number): boolean {
+    const { share, login } = this;
+    const argumentCount = operationCountOf(request) * ARGUMENTS_PER_OPERATION;
+    if ("bucket" in request) share.become(login.tenantName(request.bucket));
+    const written = "draft" in request ? draftBuckets(request) : null;
+    if (written === null || written.length === 0) return share.command(argumentCount, byteCount);
+    const tenants = new Set(written.map(({ bucket }) => login.tenantName(bucket)));
+    for (const tenant of tenants) {
+      share.become(tenant);
+      if (!share.command(argumentCount / tenants.size, byteCount / tenants.size)) return false;
+    }
+    return true;
   }
 
   /** Decodes the request in a frame. Returns null after replying with an error. */

@@ -4,7 +4,7 @@ import { FIND_REQUESTS } from "../../wire/find-request-format.ts";
 import { QUEUE_REQUESTS } from "../../wire/queue-format.ts";
 import type { ClientWaits } from "./client-waits.ts";
 import type { KeyRequests } from "./key-requests.ts";
-import type { SessionParts } from "./pending-requests.ts";
+import type { PutsOfJob, SessionParts } from "./pending-requests.ts";
 import type { TransactionRequests } from "./transaction-requests.ts";
 
 export const MODULE_REQUESTS = {
@@ -32,6 +32,9 @@ export type RequestHandler<Type extends ModuleType = ModuleType> = (
 ) => void;
 
 export type RequestHandlers<Type extends ModuleType = ModuleType> = { readonly [One in Type]: RequestHandler<One> };
+
+/** All that the modules add to the protocol. */
+export type ModuleHandlers = RequestHandlers & { readonly putsOfJob: PutsOfJob };
 
 /** Gives all requests of a table of the format the same handler. */
 export function handlersFor<Type extends ModuleType>(

@@ -53,6 +53,7 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["waiting_requests", "Entries and reads that wait here, and operations that wait for another node.", figures("place", { local: "pending_requests", forwarded: "forwarded_requests" })],
   ["key_reads_total", "Reads of single keys, by what answered them.", figures("source", { memtable: "reads_from_memory", shard: "reads_from_shard" })],
   ["transactions_total", "Transactions with locks that this node has coordinated.", figures("outcome", { committed: "transactions_committed", failed: "transactions_failed" })],
+  ["transactions_drafts_total", "Transactions that this node has committed with one request, by the newest version that they read.", figures("read", { applied: "transactions_drafts", pending: "transactions_drafts_pending" })],
   ["transactions_one_step_total", "Commits on several buckets that this node has sent as one command.", figures("outcome", { committed: "transactions_one_step", failed: "transactions_one_step_failed" })],
   ["transaction_retries_total", "Repeated attempts of transactions with locks.", (n) => n.figures["transactions_repeated"]],
   ["transactions_merged_total", "Transactions that shared their commit with others.", (n) => n.figures["transactions_merged"]],

@@ -41,7 +41,7 @@ test.each([
   const pace = new WritePace(state, new StillClock(), () => undefined);
   const proposer = new Proposer(raft as unknown as Raft, gathering, pace, () => 1000, {
     extensions: new PendingExtensions({ readable: () => true }),
-    unapplied: { add: () => undefined },
+    logEnd: { add: () => undefined, discard: () => undefined },
   });
   const said: Result[] = [];
   const waiter = { resolve: (_tag: number, result: Result) => void said.push(result) };

@@ -4,13 +4,16 @@
  */
 import { awaitedOk, awaitedValue } from "../../../cluster/api/request.ts";
 import type { InteractiveTransaction } from "../../../cluster/interactive/interactive.ts";
+import { isForQueues } from "../../../core/bucket-kinds.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
-import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import type { Once } from "../../../record/command-format.ts";
 import type { Result } from "../../../record/result.ts";
 import type { Transaction } from "../../../record/transaction-format.ts";
-import { jobIdProblem, type NewJob } from "../../../wire/queue-format.ts";
+import type { PutsOfJob } from "../../../server/binary/pending-requests.ts";
+import { jobIdProblem, type NewJob, queueNameProblem } from "../../../wire/queue-format.ts";
+import { NodeQueues } from "../node.ts";
 import { addOperations, fixedBytesOfJob, unlessPresent, type WriteOperation } from "../node/job-steps.ts";
 import { addedJob } from "../node/transitions.ts";
 import type { Jobs } from "./jobs.ts";
@@ -55,8 +58,17 @@ export function* addInTransaction(to: Jobs, adding: Adding, transaction: Interac
   return flags;
 }
 
+/** The same for the job of a draft. An open transaction gives the errors, so any such job is left to one. */
+export const putsOfJob: PutsOfJob = (coordinator, { bucket, queue, attempts, job }) => {
+  const { id, settings } = coordinator.buckets.ref(bucket);
+  if (id === 0 || !isForQueues(settings) || queueNameProblem(queue) !== null || job.isIdChosen) return null;
+  const to = { node: coordinator.partOf(NodeQueues), queue: byteString(queue) };
+  const puts = caught(() => putsOf(to, { attempts, jobs: [job] })[0]!);
+  return puts instanceof EnvelopeError ? null : puts;
+};
+
 /** For each job the puts of its value, its place and its entry. Throws INVALID_ARGUMENT and TOO_LARGE. */
-function putsOf({ node, queue }: Jobs, { jobs, attempts }: Adding): WriteOperation[][] {
+function putsOf({ node, queue }: Pick<Jobs, "node" | "queue">, { jobs, attempts }: Adding): WriteOperation[][] {
   const { nowMs, transactionBytesMax } = node;
   return jobs.map(({ id: idBytes, atMs, delayMs, order, value }) => {
     const problem = jobIdProblem(idBytes);

@@ -21,7 +21,7 @@ const LONG_AGO_MS = 1;
 
 const UNMET = errorResult("CONFLICT", "the condition does not hold; nothing was done");
 
-export class Draft {
+export class WriteSet {
   readonly #host: Host;
   readonly #account: MemoryAccount;
   readonly overlay: Overlay;
