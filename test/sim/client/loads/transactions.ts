@@ -38,7 +38,7 @@ async function commitBeforeOutage(stage: Stage): Promise<void> {
   const work = (tx: Transaction): Promise<unknown> => tx.bucket(BUCKET).put("unsettled", 1);
   await program.connect();
   program.onRequest = (_, type) => {
-    if (type !== "commit") return;
+    if (type !== "submit") return;
     program.awayUntilMs = Infinity;
     for (const one of program.links) one.cut();
   };
