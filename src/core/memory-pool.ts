@@ -271,9 +271,12 @@ export class MemoryAccount implements ReadAccount {
    * shards would begin thousands of reads only to defer them.
    */
   *begin(): Waiting {
-    const recentBytes = (this.#parent ?? this).#recentBytes;
-    const byteCount = recentBytes < 0 ? this.#pool.smallBytes : Math.min(recentBytes, BEGIN_BYTES_MAX);
-    if (byteCount > this.freeBytes) yield* this.keepInTurn(byteCount);
+    if (!this.tryBegin()) yield* this.keepInTurn(this.#beginBytes);
+  }
+
+  /** Does what `begin` does if that needs no wait. */
+  tryBegin(): boolean {
+    return this.#beginBytes <= this.freeBytes || this.tryKeep(this.#beginBytes);
   }
 
   /** Keeps more bytes once there is room for them, unless the reader goes. */
@@ -340,6 +343,11 @@ export class MemoryAccount implements ReadAccount {
     this.waitingBytes -= byteCount;
     if (!this.#isClosed) this.#change(byteCount, 0, 0, 0);
     done(!this.#isClosed);
+  }
+
+  get #beginBytes(): number {
+    const recentBytes = (this.#parent ?? this).#recentBytes;
+    return recentBytes < 0 ? this.#pool.smallBytes : Math.min(recentBytes, BEGIN_BYTES_MAX);
   }
 
   get #windowBytes(): number {

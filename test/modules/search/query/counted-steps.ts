@@ -14,13 +14,13 @@ export function limitVisits(visitsMax: number): Disposable {
 /** The steps that shards take during the work, the kinds of the requests to them, and the documents that are looked up. */
 export async function counted<Value>(work: () => PromiseLike<Value>) {
   using steps = spyOn(ShardIndexes.prototype, "query");
-  using reads = spyOn(NodeIndexes.prototype, "read");
+  using reads = spyOn(NodeIndexes.prototype, "submit");
   using lookUps = spyOn(KeyBatch.prototype, "add");
   const value = await work();
   return {
     value,
     steps: steps.mock.calls.map(([, { plan, from }]) => JSON.stringify([plan.ranges, from])),
-    requests: reads.mock.calls.map(([, , { kind }]) => kind),
+    requests: reads.mock.calls.map(([{ query }]) => query.kind),
     lookUpCount: lookUps.mock.calls.length,
   };
 }

@@ -23,10 +23,10 @@ test("a query on a node that is cut off waits once", () => {
       cluster.wire.block(other, name);
     }
     cluster.settle(500);
-    using reads = spyOn(NodeIndexes.prototype, "read");
+    using reads = spyOn(NodeIndexes.prototype, "submit");
     const begunMs = cluster.scheduler.nowMs;
     expect(findAt(name).kind).toBe("error");
-    expect(reads.mock.calls.map(([, , { kind }]) => kind)).toEqual(["find"]);
+    expect(reads.mock.calls.map(([{ query }]) => query.kind)).toEqual(["find"]);
     expect(cluster.scheduler.nowMs - begunMs).toBeLessThan(1.5 * TIMEOUT_MS);
     cluster.wire.healAll();
     cluster.settle();

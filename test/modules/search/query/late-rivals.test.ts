@@ -75,6 +75,14 @@ async function findsNarrowIndex(placement: string): Promise<void> {
 test("a rival gives the same pages, and reads few values", () => findsNarrowIndex("single"));
 longTest("a rival does so in a spread bucket", () => findsNarrowIndex("spread"));
 
+test("an embedded loop tries a rival although each step of the best plan finds a match", async () => {
+  await using db = await desk();
+  using reads = spyOn(StepHits.prototype, "read");
+  const where = { status: "closed", agent: { in: [7, 57, 107, 157] } };
+  expect(await Array.fromAsync(db.embedded.find({ where, orderBy: "at" }))).toHaveLength(24);
+  expect(reads.mock.calls.length).toBeLessThanOrEqual(64 + 24);
+});
+
 test("a page has no rival if its first step fills it, or if it rejects no value", async () => {
   await using db = await desk();
   const where = { status: "closed", team: 1 };
