@@ -24,6 +24,7 @@ export function ownMemory({ node, shards, settings }: NodeCore, port: ClientPort
     logEntries: sumOf(groups, (group) => group.heldEntryBytes),
     tableIndexes: sumOf(stores, (store) => store.tableIndexBytes),
     hotKeys: sumOf(stores, (store) => store.hotKeyBytes),
+    counts: sumOf(stores, (store) => store.countBytes),
     states: sumOf(stores, (store) => store.stateBytes),
     vectors: sumOf(stores, (store) => store.vectorBytes),
     rings: sumOf(rings, (pair) => 2 * (pair?.capacityBytes ?? 0)),

@@ -45,6 +45,7 @@ export class PublishedFigures {
     storage[PLACE.stallCount] = state.stallCount;
     storage[PLACE.bloomChecks] = tree.filterCounts.checks;
     storage[PLACE.bloomRejections] = tree.filterCounts.rejections;
+    storage[PLACE.countBytes] = store.stretches.byteCount;
     storage[PLACE.blockCacheBytes] = cache.byteCount;
     storage[PLACE.blockCacheHits] = cache.hitCount;
     storage[PLACE.blockCacheMisses] = cache.missCount;

@@ -7,6 +7,7 @@ import type { DataKey, Disk } from "../env/disk.ts";
 import type { Logger } from "../env/environment.ts";
 import type { BlockCache } from "../engine/sstable/block-cache.ts";
 import type { Compactors } from "./maintenance/compactors.ts";
+import type { StretchOptions } from "./store/stretches.ts";
 import type { HeldDirectory } from "../bridge/worker-data.ts";
 
 export interface ShardOptions {
@@ -43,6 +44,8 @@ export interface ShardOptions {
   readonly snapshotAgeMs: number;
   /** Memory for unconfirmed receipts; absent: RECEIPT_BYTES_MAX. The simulator sets less. */
   readonly receiptBytesMax?: number;
+  /** The size and the memory of remembered counts; absent: the usual ones. The simulator sets less. */
+  readonly stretches?: StretchOptions;
   /** Memory for the tries of all state buckets; absent: no limit. */
   readonly stateBytesMax?: number;
   /** The graphs of vector indexes; absent: they have no limit, and no thread. */

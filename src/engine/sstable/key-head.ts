@@ -4,7 +4,7 @@
  */
 
 /** The most whole bytes that a number holds exactly. */
-const HEAD_BYTES = 6;
+export const HEAD_BYTES = 6;
 
 /**
  * HEAD_BYTES bytes at `start`, big-endian, padded with zeros from `end` on. Different heads order like their bytes.

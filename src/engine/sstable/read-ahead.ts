@@ -67,6 +67,12 @@ export class ReadAhead {
     this.bytes = bytes;
   }
 
+  /** The scan has ended. The next one begins with a single block again. */
+  clear(): void {
+    this.bytes = this.#buffer = this.#otherBuffer = EMPTY_BYTES;
+    this.#table = this.#lastTable = null;
+  }
+
   /** Whether the scan moved to an adjacent block of the table, or from its end into the next table. */
   #goesOn(table: StoredTable, block: number): boolean {
     if (this.#lastTable === null) return false;

@@ -42,7 +42,7 @@ test("a write over a damaged value adds no mark of stale entries to an index fro
     const isPresentAt = () => {
       throw corruption("a table", 0, "a bad block");
     };
-    const context = { isPresentAt, store: { write: () => ++count > 0 } };
+    const context = { isPresentAt, store: { active: { warm() {} }, write: () => ++count > 0 } };
     const writer = new EntryWriter(context, { earlierVersions: () => new Map(), damaged() {} }, () => undefined);
     writer.buckets.set(1, [{ definition, state: "ready" }]);
     const version = {

@@ -13,6 +13,7 @@ import { runQuery } from "../../../../src/modules/search/query/query-run.ts";
 import { keptAnswer, queryStep } from "../../../../src/modules/search/query/query-step.ts";
 import { jsonOfValue } from "../../../../src/indexing/value-format.ts";
 import { rangeOfPrefix } from "../../../../src/indexing/rows.ts";
+import { EntryPortion } from "../../../../src/modules/search/shard/entry-portion.ts";
 import { changesOfStep } from "../../../../src/modules/search/shard/upkeep.ts";
 import { newSeed } from "../../../seed.ts";
 import { longTest, scaled } from "../../../scale.ts";
@@ -556,9 +557,14 @@ test("a step of a build makes its entries in portions, and counts their memory",
   const walk = { space: "values", ranges: [rangeOfPrefix("")], isReverse: false, from: null };
   const task = { index: { state: "building", definition: PAIRS }, walk };
   const before = allocatedBytes();
-  const portions = [...changesOfStep(rows, task, { through: null }, null)];
+  const portions: string[][] = [];
+  const store = { active: { warm() {} }, write: (version) => portions.at(-1).push(byteString(version.key())) > 0 };
+  for (const portion of changesOfStep(rows, task, { through: null }, null, new EntryPortion().begin(1, 0))) {
+    portions.push([]);
+    portion.writeTo(store);
+  }
   expect(Math.max(...portions.map(({ length }) => length))).toBeLessThan(5000);
-  expect(new Set(portions.flat().map(({ key }) => key)).size).toBe(50 * 256);
+  expect(new Set(portions.flat()).size).toBe(50 * 256);
   expect(portions.flat()).toHaveLength(50 * 256);
   expect(allocatedBytes() - before).toBeGreaterThan(50 * 256 * 100);
 });
