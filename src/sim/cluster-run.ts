@@ -15,6 +15,7 @@ export const WORK = [
   "quorum imports",
   "quorum resets",
   "queries",
+  "remembered counts",
   "commits after queries",
   "spans in the log",
   "reads of own writes",

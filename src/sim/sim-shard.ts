@@ -14,6 +14,7 @@ import { Shard } from "../shard/shard.ts";
 import { setWaitingCheck } from "../shard/store/step-timer.ts";
 import { BlockCache } from "../engine/sstable/block-cache.ts";
 import { type NodeLog, watchedLink } from "./checks/node-log.ts";
+import { checkedStretches } from "./checks/remembered-counts.ts";
 import type { ShardModule } from "../shard/shard-module.ts";
 
 const KIB = 1024;
@@ -33,6 +34,8 @@ interface SimShardOptions {
   readonly modules: readonly ShardModule[];
   /** If present, the shard takes its turns as on a worker. This is called for each answer to a read during a sync. */
   readonly onSyncingRead: (() => void) | null;
+  /** Called for each walk of a count that has used remembered numbers. */
+  readonly onRememberedCount: () => void;
 }
 
 /** No request arrives during a simulated step, so the seed decides when a step finds that one waits. */
@@ -50,7 +53,7 @@ export function withWaitingRequests<Value>(seed: number, run: () => Value): Valu
 /** All limits are small, so that a short run has rotations, flushes and compactions. */
 export function openSimShard(
   env: Environment,
-  { directory, hasPeers, receiptBytesMax, sizeFactor, modules, onSyncingRead }: SimShardOptions,
+  { directory, hasPeers, receiptBytesMax, sizeFactor, modules, onSyncingRead, onRememberedCount }: SimShardOptions,
   identity: Identity,
   shard: number,
   log: NodeLog,
@@ -94,6 +97,7 @@ export function openSimShard(
     hasPeers: hasPeers && shard !== LOCAL_SHARD,
     scrubIntervalMs: 0,
     receiptBytesMax,
+    stretches: checkedStretches(id, onRememberedCount),
   };
   let turns: WorkerTurns | null = null;
   const opened = Shard.open({ ...env, blockCache: new BlockCache(64 * KIB), modules }, options, memory, (sent) => {

@@ -83,6 +83,20 @@ export function randomQuery(random: Random): RandomQuery {
   };
 }
 
+/** A query that the entries of an index on the field can count. Null for a field without such conditions. */
+export function randomCount(random: Random, field: string, prefix: string): RandomQuery | null {
+  const low = random.below(SIZE_COUNT / 2);
+  const conditions: Doc = {
+    color: random.pick([random.pick(COLORS), { gte: "a" }]),
+    size: { gte: low, lt: low + random.between(1, SIZE_COUNT) },
+    tags: { gte: `t${low}` },
+    email: { gte: `e${low}` },
+  };
+  return field in conditions
+    ? { where: { [field]: conditions[field] }, prefix, orderBy: undefined, reverse: false }
+    : null;
+}
+
 export function isMatch({ where, prefix, orderBy }: RandomQuery, key: string, doc: Doc | null): boolean {
   if (!key.startsWith(prefix) || (orderBy !== undefined && doc?.[orderBy] === undefined)) return false;
   return Object.entries(where).every(([field, wanted]) => valuesOf(doc, field).some((value) => meets(value, wanted)));
