@@ -52,7 +52,13 @@ const BULK: Suite<ArchiveRow> = {
     { name: "bulk-report", work: "a filter and `countBy`, 300,000 orders", unit: " ms", goal: 3, load: "report" },
     { name: "bulk-loop", work: "a loop over all of them", unit: " ms", goal: 1, load: "loop" },
     { name: "bulk-index", work: "building an index of them", unit: " ms", goal: 1, load: "buildIndex" },
-    { name: "bulk-count", work: "counting half of them by that index", unit: " ms", goal: 0.5, load: "count" },
+    {
+      name: "bulk-first-count",
+      work: "the first count of half of them by that index",
+      unit: " ms",
+      load: "firstCount",
+    },
+    { name: "bulk-count", work: "repeated counts, each of another half", unit: " ms", goal: 10, load: "count" },
   ],
   async *run(selected, plan) {
     await using started = new AsyncDisposableStack();
@@ -60,11 +66,12 @@ const BULK: Suite<ArchiveRow> = {
     for (const row of selected) {
       const load = row.load!;
       const turn = async (side: Side): Promise<number> => {
+        if (load === "firstCount") await beginTurn(side);
         const ms = await side.loads.meanMs(load, plan.seconds);
         await endTurn(side, load);
         return ms;
       };
-      for (const side of load === "count" ? sides : []) await side.loads.buildIndex();
+      for (const side of load === "count" ? sides : []) await beginTurn(side);
       await takeTurns(sides, 1, turn);
       const times = await steadyTurns(sides, plan, turn);
       for (const side of load === "count" ? sides : []) await endTurn(side, "buildIndex");
@@ -206,8 +213,14 @@ async function medianPageMs(loads: ArchiveLoads, until: Promise<unknown>): Promi
   return median(await Promise.all(pages));
 }
 
-/** Drops the index that the work has built, and waits for the background work, which would slow down the other side. */
+/** Builds the index that counts need, and waits for the background work. */
+async function beginTurn({ pid, loads }: Side): Promise<void> {
+  await loads.buildIndex();
+  await untilIdle([pid]);
+}
+
+/** Drops the index of the turn, and waits for the background work, which would slow down the other side. */
 async function endTurn({ pid, loads }: Side, work: ArchiveWork): Promise<void> {
-  if (work === "buildIndex") await loads.archive.dropIndex();
+  if (work === "buildIndex" || work === "firstCount") await loads.archive.dropIndex();
   await untilIdle([pid]);
 }

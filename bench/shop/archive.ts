@@ -32,13 +32,15 @@ export interface Archive {
   /** Builds an index by price, without blocking other clients. */
   buildIndex(): unknown;
   dropIndex(): unknown;
-  /** The number of orders below the price limit, by that index. */
-  count(): Promise<number>;
+  /** The number of orders with a price from `low` on and below `high`, by that index. */
+  count(low: number, high: number): Promise<number>;
   /** One durable write to another bucket or table. */
   write(entry: number): unknown;
 }
 
-export type ArchiveWork = "page" | "report" | "loop" | "buildIndex" | "count" | "write";
+export type ArchiveWork = "page" | "report" | "loop" | "buildIndex" | "firstCount" | "count" | "write";
+
+const DONE_ONCE: readonly ArchiveWork[] = ["buildIndex", "firstCount"];
 
 /** The work on one archive. Only `fill` changes its orders. */
 export class ArchiveLoads {
@@ -46,6 +48,8 @@ export class ArchiveLoads {
   readonly #shape: ArchiveShape;
   readonly #customerCount: number;
   readonly #cheapCounts: Record<string, number> = {};
+  /** For each price, the number of orders that cost less. */
+  readonly #countsBelow = new Int32Array(2 * PRICE_LIMIT + 1);
   #priceSum = 0;
   #entryCount = 0;
 
@@ -56,8 +60,10 @@ export class ArchiveLoads {
     for (let at = 0; at < shape.orderCount; at++) {
       const { price, status } = termsOf(at);
       this.#priceSum += price;
+      this.#countsBelow[price + 1]! += 1;
       if (price < PRICE_LIMIT) this.#cheapCounts[status] = (this.#cheapCounts[status] ?? 0) + 1;
     }
+    for (let price = 1; price <= 2 * PRICE_LIMIT; price++) this.#countsBelow[price]! += this.#countsBelow[price - 1]!;
   }
 
   /** Stores the orders whose numbers are selected. */
@@ -67,14 +73,14 @@ export class ArchiveLoads {
       await this.archive.store(numbers.slice(start, start + BATCH_ORDERS).map((at) => this.#orderOf(at)));
   }
 
-  /** Does the work at least once, and until the time has passed. Returns its mean time. An index is built only once. */
+  /** Does the work at least once, and until the time has passed. Returns its mean time. */
   async meanMs(work: ArchiveWork, seconds: number): Promise<number> {
     const startMs = performance.now();
     let count = 0;
     do {
       await this[work]();
       count++;
-    } while (work !== "buildIndex" && performance.now() < startMs + 1000 * seconds);
+    } while (!DONE_ONCE.includes(work) && performance.now() < startMs + 1000 * seconds);
     return (performance.now() - startMs) / count;
   }
 
@@ -95,9 +101,16 @@ export class ArchiveLoads {
     return this.archive.buildIndex();
   }
 
+  /** Call it after `buildIndex`, so that no earlier count can help. */
+  firstCount(): Promise<void> {
+    return this.count();
+  }
+
+  /** Counts half of the orders, in another range of prices each time. */
   async count(): Promise<void> {
-    const expected = Object.values(this.#cheapCounts).reduce((sum, count) => sum + count);
-    expectResult("count", await this.archive.count(), expected);
+    const low = pick(PRICE_LIMIT);
+    const high = low + PRICE_LIMIT;
+    expectResult("count", await this.archive.count(low, high), this.#countsBelow[high]! - this.#countsBelow[low]!);
   }
 
   write(): unknown {

@@ -17,6 +17,7 @@ export function postgresArchive(sql: Bun.SQL): Archive {
   const rowOf = ({ customer, at, product, price, status, note }: PastOrder): string =>
     `(${customer}, ${at}, ${product}, ${price}, '${status}', '${note}')`;
   const cheap = `from orders where price < ${PRICE_LIMIT}`;
+  const count = "select count(*)::integer as count from orders where price >= $1 and price < $2";
   const page = `select * from orders where customer = $1 order by at desc limit ${PAGE_ORDERS}`;
   return {
     store: (orders) => sql.unsafe(`insert into orders values ${orders.map(rowOf).join()}`).simple(),
@@ -27,7 +28,7 @@ export function postgresArchive(sql: Bun.SQL): Archive {
       (await sql.unsafe<PastOrder[]>("select * from orders")).reduce((sum, { price }) => sum + price, 0),
     buildIndex: () => sql.unsafe("create index concurrently by_price on orders (price)"),
     dropIndex: () => sql.unsafe("drop index concurrently by_price"),
-    count: async () => (await sql.unsafe(`select count(*)::integer as count ${cheap}`))[0].count,
+    count: async (low, high) => (await sql.unsafe(count, [low, high]))[0].count,
     write: (entry) => sql.unsafe("insert into journal values ($1)", [entry]),
   };
 }
@@ -38,6 +39,7 @@ export function createSqliteArchive(db: Database): Archive {
   const insert = db.query("insert into orders values (?, ?)");
   const rows = (text: string, ...values: number[]) => db.query(text).values(...values);
   const cheap = `from orders where json ->> 'price' < ${PRICE_LIMIT}`;
+  const count = "select count(*) from orders where json ->> 'price' >= ? and json ->> 'price' < ?";
   const page = `select json from orders where json ->> 'customer' = ? order by json ->> 'at' desc limit ${PAGE_ORDERS}`;
   return {
     store: db.transaction((orders: readonly PastOrder[]) => {
@@ -53,7 +55,7 @@ export function createSqliteArchive(db: Database): Archive {
     },
     buildIndex: () => db.run("create index by_price on orders (json ->> 'price')"),
     dropIndex: () => db.run("drop index by_price"),
-    count: async () => rows(`select count(*) ${cheap}`)[0]![0] as number,
+    count: async (low, high) => rows(count, low, high)[0]![0] as number,
     write: (entry) => rows("insert into journal values (?)", entry),
   };
 }

@@ -196,7 +196,7 @@ describe("the commands", () => {
     expect.stringMatching(new RegExp(`^\\| ${name} +\\| [\\d.,]+ [mµ]s +\\| ${peer}.*: [\\d.,]+ [mµ]s`));
 
   test("compare runs the work over many orders, beside SQLite", async () => {
-    const names = ["bulk-count", "bulk-index", "bulk-report", "bulk-loop"];
+    const names = ["bulk-count", "bulk-first-count", "bulk-index", "bulk-report", "bulk-loop"];
     const rows = await rowsOf(`compare --only ${names.join()} --peers sqlite ${SMALL}`);
     expect(rows.sort()).toEqual(names.sort().map((name) => timed(name, "sqlite")));
   });
