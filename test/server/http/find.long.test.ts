@@ -33,6 +33,7 @@ test("REST creates, lists, verifies and drops indexes, and answers queries", asy
     entries: [{ key: "k9", value: '{"odd":true,"n":9,"at":[9,0]}', expiresAtMs: null }],
     cursor: null,
     index,
+    examined: 1,
   });
   expect((await ask(`POST ${BUCKET}/count`, { where: query.where })).json).toEqual({ count: 4, index: "by/n" });
   expect((await ask(`POST ${BUCKET}/count-by`, { field: "odd" })).json).toEqual({
