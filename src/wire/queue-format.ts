@@ -50,14 +50,7 @@ const BUCKET = { deadlineMs: count, bucket: text(NAME_BYTES_MAX) };
 const QUEUE = { ...BUCKET, queue: bytes };
 
 /** The job is due `delayMs` after `atMs`, or after its arrival. The client raises `order` with each job. */
-export const newJob = struct({
-  id: bytes,
-  isIdChosen: bool,
-  atMs: orNil(count),
-  delayMs: count,
-  order: count,
-  value: bytes,
-});
+const newJob = struct({ id: bytes, isIdChosen: bool, atMs: orNil(count), delayMs: count, order: count, value: bytes });
 
 /**
  * `place` is opaque. `timeMs` is the due time, the end of the lease, or the time of the failure. A job that a worker

@@ -9,7 +9,8 @@ import { AbortedError, UnavailableError, UnknownOutcomeError } from "../errors.t
 import { CallDeadline } from "../transport/call-deadline.ts";
 import { errorFrom, deadlineError, lostError, type Outcome } from "../transport/retry-policy.ts";
 import type { SessionClaim } from "../transport/sessions.ts";
-import { failureFrom, type TransactionAttempt, nodeLost } from "./attempt.ts";
+import { failureFrom, type TransactionAttempt } from "./attempt.ts";
+import { nodeLost } from "./attempt-link.ts";
 
 /** At the timeout, the node withdraws a commit that still waits for a lock. The client waits so long to hear that. */
 const WITHDRAWAL_MS = 1_000;
@@ -21,13 +22,13 @@ export async function commit(
   deadline: CallDeadline,
 ): Promise<EnvelopeError | null> {
   if (!caller.settings.exactlyOnce) return send(attempt, null, deadline);
-  const claim = await caller.sessions.acquire(deadline);
+  const claim = caller.sessions.claim() ?? (await caller.openCalls.requesting(caller.sessions.acquire(deadline)));
   if (claim === null) return caller.sessions.lateError(deadline);
   if (claim instanceof Error) return claim.retry === "unknown" ? nodeLost(claim.message) : claim;
   try {
     const error = await send(attempt, claim, deadline);
     if (error?.retry !== "unknown" || deadline.over !== null) return error;
-    if (error.code !== "SESSION_GONE") return await settle(caller, attempt.channel.node, claim, error, deadline);
+    if (error.code !== "SESSION_GONE") return await settle(caller, attempt.link.channel.node, claim, error, deadline);
     caller.sessions.gone(claim.session);
     return new UnavailableError("the session had ended; nothing was done");
   } finally {
@@ -45,13 +46,13 @@ async function send(
   if (deadline.remainingMs === 1) return new AbortedError("the transaction ran out of time; nothing was done");
   // The write may have come during the wait for a session.
   if (attempt.lateWrite !== null) return attempt.lateWrite;
-  const sent = attempt.commit(claim?.once ?? null);
+  const sent = attempt.link.commit(claim?.once ?? null);
   const outcome = (await deadline.race(sent)) ?? (await lateOutcome(sent, deadline));
   if (outcome instanceof EnvelopeError) return outcome;
   if (outcome.kind === "lost") return outcome.wasSent ? lostError(outcome.reason) : nodeLost(outcome.reason);
   const reply = expected(outcome.reply, ["done", "error", "declined"]);
   if (reply.type !== "declined") return reply.type === "error" ? errorFrom(reply) : null;
-  const refusal = await deadline.race(attempt.continueOpen().then(() => undefined, failureFrom));
+  const refusal = await deadline.race(attempt.link.begin().then(() => undefined, failureFrom));
   return refusal ?? send(attempt, claim, deadline);
 }
 

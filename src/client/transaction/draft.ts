@@ -5,10 +5,11 @@
  */
 import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { I64_MAX, I64_MIN, parseI64 } from "../../core/text/integer.ts";
-import type { Expiry, KeyOperation, OperationReply } from "../../wire/binary-messages.ts";
+import type { KeyOperation, OperationReply } from "../../wire/binary-messages.ts";
 import {
   DRAFT_BYTES_MAX,
   DRAFT_READS_MAX,
+  DRAFT_TTL_MS_MAX,
   DRAFT_WRITES_MAX,
   type DraftContent,
   type DraftJob,
@@ -17,8 +18,10 @@ import {
   type FetchedReply,
   type InheritedLocks,
   type LogMark,
+  Ttl,
 } from "../../wire/draft-format.ts";
 import { encodeText } from "../codec.ts";
+import { ProtocolError } from "../errors.ts";
 import type { Channel } from "../transport/channel.ts";
 
 /** A loop of calls that are all answered at once would keep the timer of the transaction from running. */
@@ -26,12 +29,6 @@ const CALLS_MAX = 256;
 /** The bytes that a key and a job count besides their own. They exceed what the node counts. */
 const KEY_BYTES = 256;
 const JOB_BYTES = 2048;
-/** A longer time to live is left to the node, which knows the limit. */
-const TTL_MS_MAX = 2 ** 50;
-const ALWAYS = { kind: "always" } as const;
-const KEEP: Expiry = { kind: "keep" };
-const NEVER: Expiry = { kind: "none" };
-const LONG_AGO: Expiry = { kind: "at", ms: 1 };
 const DONE: OperationReply = { type: "done", durability: "sync" };
 const ABSENT: OperationReply = { type: "absent" };
 
@@ -45,8 +42,8 @@ interface DraftKey {
   readonly key: Uint8Array;
   /** Null if the key is absent. */
   value: Uint8Array | null;
-  /** The expiry of the written value; null if the key has only been read. */
-  expiry: Expiry | null;
+  /** As in `DraftWrite`; null if the key has only been read. */
+  ttlMs: number | null;
   /** The time from which a time to live counts. */
   writtenAt: number;
 }
@@ -105,19 +102,25 @@ export class Draft {
 
   /** Returns null if the job is added. */
   addJob(job: DraftJob, send: JobSender, connection: Connection): Need | null {
-    const byteCount = JOB_BYTES + job.job.value.length;
-    const need = job.job.isIdChosen ? "node" : this.#writeNeed(job.bucket, EMPTY_BYTES, byteCount, connection);
+    const byteCount = JOB_BYTES + job.value.length;
+    const need = this.#writeNeed(job.bucket, EMPTY_BYTES, byteCount, connection);
     if (need !== null) return need;
     this.#byteCount += byteCount;
-    this.#jobs.push({ job, send, addedAt: job.job.delayMs === 0 ? 0 : performance.now() });
+    this.#jobs.push({ job, send, addedAt: job.delayMs === 0 ? 0 : performance.now() });
     return null;
   }
 
-  /** The keys whose versions the first of these operations need; null if the draft has no room for them. */
-  missingKeys(bucket: string, operations: readonly KeyOperation[], { limits }: Connection): Uint8Array[] | null {
+  /** The keys whose versions the operations from `start` on need next; null if the draft has no room for them. */
+  missingKeys(
+    bucket: string,
+    operations: readonly KeyOperation[],
+    start: number,
+    { limits }: Connection,
+  ): Uint8Array[] | null {
     const keys: Uint8Array[] = [];
     let byteCount = this.#byteCount;
-    for (const operation of operations) {
+    for (let i = start; i < operations.length; i++) {
+      const operation = operations[i]!;
       const { key } = operation;
       if (!isPlain(operation) || operation.type === "put") break;
       if (this.#find(bucket, key) !== undefined || keys.some((other) => equalBytes(other, key))) continue;
@@ -128,6 +131,7 @@ export class Draft {
   }
 
   load(bucket: string, keys: readonly Uint8Array[], { mark, mustConfirm, bucketId, versions }: FetchedReply): void {
+    if (versions.length !== keys.length) throw new ProtocolError("the node answers a fetch with other keys");
     this.mark = mark;
     this.mustConfirm ||= mustConfirm;
     for (let i = 0; i < keys.length; i++) {
@@ -135,7 +139,7 @@ export class Draft {
       const key = keys[i]!;
       this.#byteCount += KEY_BYTES + key.length;
       this.reads.push({ bucket, bucketId, key, high, low, expiryMs });
-      this.#keys.push({ bucket, key, value: high === 0 && low === 0 ? null : value, expiry: null, writtenAt: 0 });
+      this.#keys.push({ bucket, key, value: high === 0 && low === 0 ? null : value, ttlMs: null, writtenAt: 0 });
     }
   }
 
@@ -147,13 +151,10 @@ export class Draft {
 
   /** An attempt still reads its own value after its time to live, so only a commit may have one that has passed. */
   content(isCommit: boolean): DraftContent {
-    const writes = this.#written.map(({ bucket, key, value, expiry, writtenAt }): DraftWrite => {
-      if (value === null) return { bucket, operation: { type: "delete", key, condition: ALWAYS, returnOld: false } };
-      if (expiry!.kind === "ttl") {
-        const ms = expiry!.ms - elapsedMs(writtenAt);
-        expiry = ms > 0 || !isCommit ? { kind: "ttl", ms: Math.max(1, ms) } : LONG_AGO;
-      }
-      return { bucket, operation: { type: "put", key, value, expiry: expiry!, condition: ALWAYS, returnOld: false } };
+    const writes = this.#written.map(({ bucket, key, value, ttlMs, writtenAt }): DraftWrite => {
+      if (ttlMs! <= 0) return { bucket, key, value, ttlMs: ttlMs! };
+      const leftMs = ttlMs! - elapsedMs(writtenAt);
+      return { bucket, key, value, ttlMs: leftMs > 0 ? leftMs : isCommit ? Ttl.passed : 1 };
     });
     return { mark: this.mark, reads: this.reads, writes };
   }
@@ -171,10 +172,10 @@ export class Draft {
 
   /** The locks of the next attempt. One that has failed before its commit may have been about to write any key. */
   locks(wasCommitting: boolean): InheritedLocks {
-    return this.#keys.map(({ bucket, key, expiry }) => ({
+    return this.#keys.map(({ bucket, key, ttlMs }) => ({
       bucket,
       key,
-      isExclusive: expiry !== null || !wasCommitting,
+      isExclusive: ttlMs !== null || !wasCommitting,
     }));
   }
 
@@ -188,29 +189,29 @@ export class Draft {
   #write(bucket: string, operation: PlainWrite, known: DraftKey | undefined): OperationReply | Need {
     if (operation.type === "put") {
       const { key, value, expiry } = operation;
-      const entry = known ?? { bucket, key, value, expiry: null, writtenAt: 0 };
+      const entry = known ?? { bucket, key, value, ttlMs: null, writtenAt: 0 };
       if (known === undefined) this.#keys.push(entry);
       if (expiry.kind === "ttl") entry.writtenAt = performance.now();
-      this.#set(entry, value, expiry);
+      this.#set(entry, value, expiry.kind === "ttl" ? expiry.ms : Ttl.none);
       return DONE;
     }
     if (known === undefined) return "version";
     const { value } = known;
     if (operation.type === "delete") {
-      if (value !== null) this.#set(known, null, NEVER);
+      if (value !== null) this.#set(known, null, Ttl.none);
       return { type: "flag", value: value !== null };
     }
     const old = value === null ? 0n : parseI64(value, 0, value.length);
     const sum = old === null ? null : old + operation.by;
     if (sum === null || sum > I64_MAX || sum < I64_MIN) return "node";
-    this.#set(known, encodeText(String(sum)), known.expiry ?? KEEP);
+    this.#set(known, encodeText(String(sum)), known.ttlMs ?? Ttl.kept);
     return { type: "integer", value: sum };
   }
 
-  #set(entry: DraftKey, value: Uint8Array | null, expiry: Expiry): void {
-    if (entry.expiry === null) this.#written.push(entry);
+  #set(entry: DraftKey, value: Uint8Array | null, ttlMs: number): void {
+    if (entry.ttlMs === null) this.#written.push(entry);
     entry.value = value;
-    entry.expiry = expiry;
+    entry.ttlMs = ttlMs;
   }
 
   #find(bucket: string, key: Uint8Array): DraftKey | undefined {
@@ -228,7 +229,7 @@ function isPlain(operation: KeyOperation): operation is PlainWrite | Extract<Key
   if (operation.type !== "put" && operation.type !== "delete") return false;
   if (operation.condition.kind !== "always" || operation.returnOld) return false;
   if (operation.type === "delete" || operation.expiry.kind === "none") return true;
-  return operation.expiry.kind === "ttl" && operation.expiry.ms > 0 && operation.expiry.ms <= TTL_MS_MAX;
+  return operation.expiry.kind === "ttl" && operation.expiry.ms > 0 && operation.expiry.ms <= DRAFT_TTL_MS_MAX;
 }
 
 /** A codec may keep or change the bytes that it decodes, so it gets a copy. */
@@ -241,10 +242,8 @@ function bytesMaxOf({ valueBytesMax }: Connection["limits"]): number {
 }
 
 /** A delay counts from the call. */
-function dueFromNow({ job: added, addedAt }: AddedJob): DraftJob {
-  const { job } = added;
-  if (job.delayMs === 0) return added;
-  return { ...added, job: { ...job, delayMs: Math.max(0, job.delayMs - elapsedMs(addedAt)) } };
+function dueFromNow({ job, addedAt }: AddedJob): DraftJob {
+  return job.delayMs === 0 ? job : { ...job, delayMs: Math.max(0, job.delayMs - elapsedMs(addedAt)) };
 }
 
 function elapsedMs(since: number): number {

@@ -87,7 +87,11 @@ export class CallDeadline {
 
   /** The value of a promise; null after the timeout or an abort. */
   race<T>(promise: Promise<T>): Promise<T | null> {
-    return Promise.race([promise, this.until<never>(NOTHING)]);
+    if (this.over !== null) return Promise.race([promise, null]);
+    return new Promise((resolve, reject) => {
+      this.onEnd = () => resolve(null);
+      promise.then(resolve, reject);
+    });
   }
 
   async sleep(ms: number): Promise<void> {

@@ -58,7 +58,7 @@ export class Sessions {
 
   /** Null after the timeout. An error if no session could be opened. */
   async acquire(deadline: CallDeadline): Promise<SessionClaim | EnvelopeError | null> {
-    const claim = this.#claim();
+    const claim = this.claim();
     if (claim !== null) return claim;
     let waiter: Waiter | null = null;
     const outcome = await deadline.until<SessionClaim | EnvelopeError>((finish) => {
@@ -100,7 +100,8 @@ export class Sessions {
     await Promise.all(sessions.map((session) => this.#calls.close(session.number)));
   }
 
-  #claim(): SessionClaim | null {
+  /** Null if `acquire` would have to wait. */
+  claim(): SessionClaim | null {
     this.#retireOld();
     for (const session of this.#sessions) {
       const sequence = session.nextSequence;
@@ -133,7 +134,7 @@ export class Sessions {
 
   #serve(): void {
     for (const waiter of this.#waiters) {
-      const claim = this.#claim();
+      const claim = this.claim();
       if (claim === null) {
         this.#openAnother();
         return;

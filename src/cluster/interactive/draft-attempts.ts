@@ -96,15 +96,14 @@ export class DraftAttempts implements Drafts {
     turn.turns.take(turn, wanted, waitMs, () => this.#resume(fetch));
   }
 
-  commit(number: number, draft: ClientDraft, once: Once | undefined, done: Done): boolean {
+  commit(number: number, draft: ClientDraft, once: Once | undefined, done: Done<Result | "outrun">): boolean {
     const turn = this.#turns.get(number);
     const isDecided = commitDraft(this.#host, { draft, once, turn, mayRead: this.#client.mayRead }, done);
     if (isDecided) this.endTurn(number);
     return isDecided;
   }
 
-  confirm(mark: LogMark | null, done: Done): void {
-    if (mark === null) return done(OK);
+  confirm(mark: LogMark, done: Done): void {
     const group = this.#host.node.lanes[mark.shard]?.group;
     const admission = group?.admission ?? null;
     if (group === undefined || admission === null) return done(NOT_CONFIRMED);
@@ -190,8 +189,9 @@ export class DraftAttempts implements Drafts {
       const state = mark !== null && mayRead(bucket, key) ? reads.check(read, mark, known[place]) : "unreadable";
       if (state === "unreadable") return answer(null);
       if (state === "changed") {
-        if (mayLock(bucket, key)) this.#host.locksOf(reads.group).turns.heat(lockName(bucketId, key));
-        return this.#fail(fetch);
+        if (!mayLock(bucket, key)) return this.#fail(fetch);
+        this.#host.locksOf(reads.group).turns.heat(lockName(bucketId, key));
+        return reads.wasOutrun(read, this.#turns.get(request.transaction)) ? answer("outrun") : this.#fail(fetch);
       }
       if (state === "cold") cold.push({ place, bucket: bucketId, key });
       isChanging ||= state === "changing";

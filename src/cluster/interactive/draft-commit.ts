@@ -15,10 +15,10 @@ import type { DraftRead } from "../../wire/draft-format.ts";
 import type { KeyRight } from "../api/operation.ts";
 import { type BucketRef, isLiveLedger, waiterOf } from "../api/request.ts";
 import type { Write } from "../api/write.ts";
-import { turnsToTwoPhases, wayOf } from "../commit/commit-way.ts";
+import { isShortForSections, turnsToTwoPhases } from "../commit/commit-way.ts";
 import { ABSENT, type ForeseenCommit, type PendingVersion } from "../reads/log-end.ts";
 import { expiryBy } from "../routing/own-times.ts";
-import { plainCommand, sectionsCommand } from "../routing/transaction-command.ts";
+import { bulkBytes, isEncodable, plainCommand, sectionsCommand } from "../routing/transaction-command.ts";
 import { shownToWriter } from "../writes/schema-gate.ts";
 import { DraftReads, holds } from "./draft-reads.ts";
 import type { DraftHost } from "./host.ts";
@@ -36,6 +36,8 @@ export interface DraftCommit {
   readonly mayRead: KeyRight;
 }
 
+type ReadsState = "current" | "changed" | "outrun" | "unknown";
+
 /** A write of the command, in its shard. */
 interface PlacedWrite {
   readonly write: KeyWrite;
@@ -49,30 +51,32 @@ export function takesDraftWrites(bucket: BucketRef): boolean {
 }
 
 /** Returns false, and does nothing, if the commit needs an open transaction. */
-export function commitDraft(host: DraftHost, commit: DraftCommit, done: Done): boolean {
+export function commitDraft(host: DraftHost, commit: DraftCommit, done: Done<Result | "outrun">): boolean {
   const { mark, writes, appended } = commit.draft;
   const first = writes[0] ?? appended[0]!;
   const reads = DraftReads.begin(host, mark, first.bucket, first.key);
   if (reads === null) return false;
-  const state = checkReads(host, reads, commit.draft);
-  if (state === "changed") done(CHANGED);
-  if (state !== "current") return state === "changed";
+  const state = checkReads(host, reads, commit);
+  if (state === "changed" || state === "outrun") done(state === "changed" ? CHANGED : state);
+  if (state !== "current") return state !== "unknown";
   const placed = placeWrites(host, reads, commit);
-  return placed !== null && propose(host, reads, { ...commit, placed }, done);
+  return placed !== null && propose(host, reads, commit, placed, done);
 }
 
 /** A written key that has changed, or is changing, becomes hot. */
-function checkReads(host: DraftHost, reads: DraftReads, draft: ClientDraft): "current" | "changed" | "unknown" {
+function checkReads(host: DraftHost, reads: DraftReads, { draft, turn }: DraftCommit): ReadsState {
   const { mark } = draft;
   if (mark === null) return draft.reads.length === 0 ? "current" : "unknown";
   if (!holds(mark, reads.group)) return "changed";
-  let outcome: "current" | "changed" | "unknown" = "current";
+  let outcome: ReadsState = "current";
   for (const read of draft.reads) {
     const state = reads.check(read, mark);
     if (state === "current") continue;
-    if (outcome !== "changed") outcome = state === "changed" ? state : "unknown";
-    if ((state === "changed" || state === "changing") && findKey(draft.writes, read) !== undefined)
-      host.locksOf(reads.group).turns.heat(lockName(read.bucketId, read.key));
+    const isWritten = findKey(draft.writes, read) !== undefined;
+    const name = lockName(read.bucketId, read.key);
+    if (isWritten && (state === "changed" || state === "changing")) host.locksOf(reads.group).turns.heat(name);
+    if (state === "changed") return isWritten && reads.wasOutrun(read, turn) ? "outrun" : state;
+    outcome = "unknown";
   }
   return outcome;
 }
@@ -108,16 +112,17 @@ function placeWrites(host: DraftHost, reads: DraftReads, { draft, turn }: DraftC
 function propose(
   host: DraftHost,
   reads: DraftReads,
-  { draft, once, turn, mayRead, placed }: DraftCommit & { readonly placed: readonly PlacedWrite[] },
+  { draft, once, turn, mayRead }: DraftCommit,
+  placed: readonly PlacedWrite[],
   done: Done,
 ): boolean {
   const { group, admission, logEnd } = reads;
   const { bucket } = placed[0]!;
   const operations = placed.map(({ write }) => write);
-  const transaction = { conditions: draft.reads.map(conditionOf), operations, isBulk: true, isInteractive: true };
+  const transaction = { conditions: draft.reads.map(conditionOf), operations };
   const write = commandOf(host, bucket, transaction, once);
   if (write === null || admission.mustWait(write)) return false;
-  if ((group.locks.any && group.locks.blocks(write, 0)) || admission.isTooHeavy(write)) return false;
+  if ((group.locks.hasClaims && group.locks.blocks(write, 0)) || admission.isTooHeavy(write)) return false;
   const hasSections = write.sections() !== null;
   const hasReadPending = draft.mark?.isPending === true;
   let foreseen: ForeseenCommit | null = null;
@@ -135,20 +140,21 @@ function propose(
     return true;
   }
   foreseen = foresee(host, reads, placed, index);
-  for (const { write: one, bucket: own } of turn === undefined ? [] : placed.filter(({ isRead }) => isRead))
-    turn!.turns.noteCommit(lockName(own.id, one.key));
+  if (turn !== undefined)
+    for (const [name, key] of turn.keys) if (findKey(draft.writes, key) !== undefined) turn.turns.noteCommit(name);
   return true;
 }
 
-/** Null unless the transaction is one command. */
+/** For plain writes in settled buckets of one shard. Null if they are too long for one command. */
 function commandOf(host: DraftHost, bucket: BucketRef, transaction: Transaction, once: Once | undefined): Write | null {
   const { node } = host;
-  const { key } = transaction.conditions[0] ?? transaction.operations[0]!;
+  const { conditions, operations } = transaction;
+  const { key } = conditions[0] ?? operations[0]!;
   const options = { once, isVersioned: false };
-  // All keys lie in one shard, so one stands for them.
-  const way = wayOf({ bucket, transaction, keys: [key], options }, host);
-  if (way === "sections") return sectionsCommand(transaction, key, node).with(options);
-  return way === "oneCommand" ? plainCommand(transaction, key, node).with(options).into(bucket) : null;
+  const bytesMax = node.commonValueBytesMax;
+  if (!isEncodable(bucket.name, transaction))
+    return isShortForSections(transaction, bytesMax) ? sectionsCommand(transaction, key, node).with(options) : null;
+  return bulkBytes(transaction) > bytesMax ? null : plainCommand(transaction, key, node).with(options).into(bucket);
 }
 
 /**
@@ -162,7 +168,7 @@ function foresee(
   index: number,
 ): ForeseenCommit | null {
   const hashes = placed.map(({ write: { key }, bucket }) => murmur3(key, 0, key.length, bucket.id) | 0);
-  admission.noteLastWrite(index, hashes);
+  admission.noteDraft(index, hashes);
   const { unique } = group.indexes;
   if (unique.size > 0 && placed.some(({ bucket }) => unique.has(bucket.id))) return null;
   const stamp = group.newestStamp;

@@ -11,6 +11,7 @@ import type { Admission } from "../group/admission.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import { ABSENT, type KeyVersion, type LogEnd, type Unknown } from "../reads/log-end.ts";
 import type { Host } from "./host.ts";
+import type { Turn } from "./key-turns.ts";
 
 /** A version that a key had in this epoch of the memtables. It still has it if no memtable has the key. */
 export type KnownVersion = Omit<KeyVersion, "isPending"> & { readonly arenaEpoch: number };
@@ -57,7 +58,7 @@ export class DraftReads {
 
   /** A key that has expired is absent. */
   find(bucket: number, key: Uint8Array, known?: KnownVersion): KeyVersion | Unknown {
-    if (this.group.locks.any && this.group.isLocked(bucket, rangeOf(key))) return "unreadable";
+    if (this.group.locks.hasClaims && this.group.isLocked(bucket, rangeOf(key))) return "unreadable";
     let version = this.logEnd.find(bucket, key);
     if (version === "cold" && known?.arenaEpoch === this.group.port.memtables.epoch)
       version = { high: known.high, low: known.low, expiryMs: known.expiryMs, value: known.value, isPending: false };
@@ -74,6 +75,11 @@ export class DraftReads {
     const version = this.find(bucketId, key, known ?? { high, low, expiryMs, value: ABSENT.value, arenaEpoch });
     if (typeof version === "string") return version;
     return version.high === high && version.low === low ? "current" : "changed";
+  }
+
+  /** Whether a turn would probably have kept a read from changing. It holds off only other transactions. */
+  wasOutrun({ bucketId, key }: DraftRead, turn: Turn | undefined): boolean {
+    return turn === undefined && this.logEnd.wasChangedByDraft(bucketId, key);
   }
 
   /** The mark of all reads so far. */

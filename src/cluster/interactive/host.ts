@@ -7,7 +7,6 @@ import type { Coordinator } from "../coordinator.ts";
 import type { BucketRef, Waiter } from "../api/request.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import type { Members } from "../members/members.ts";
-import type { WayFacts } from "../commit/commit-way.ts";
 import type { Commits } from "../commit/commits.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { KeyUse } from "../key-use/key-use.ts";
@@ -24,7 +23,7 @@ export interface Host {
 }
 
 /** What drafts use besides. */
-export interface DraftHost extends Host, Pick<WayFacts, "settledBucket"> {
+export interface DraftHost extends Host {
   readonly keyUse: KeyUse;
   readonly commits: Pick<Commits, "countOneStep" | "countDraft">;
   locksOf(group: ShardGroup): ShardLocks;

@@ -31,11 +31,15 @@ import type { ShardPort } from "../link/shard-port.ts";
 import type { ProposalBatch } from "../writes/proposal-batch.ts";
 
 const SLOT_COUNT = 8192;
-/** A slot has the hash of its last key, the last entry that may change that key, and the last one for its others. */
+/**
+ * A slot has the hash of its last key, the last entry that may change that key, the last one for its other keys, and 1
+ * if the last change is the commit of a draft.
+ */
 const SLOT_HASH = 0;
 const SLOT_INDEX = 1;
 const SLOT_OTHERS_INDEX = 2;
-const SLOT_LENGTH = 3;
+const SLOT_IS_DRAFT = 3;
+const SLOT_LENGTH = 4;
 /** The commands without a row that leave the keys of users as they are. Any other one may change every key. */
 const WITHOUT_KEYS: ReadonlySet<number> = new Set([
   CommandType.openSession,
@@ -176,13 +180,20 @@ export class LogEnd {
     return { high, low, expiryMs: stored.expiryMs, value, isPending: false };
   }
 
-  /** The last write of the open entry changes the keys with these hashes. Then it need not be parsed. */
-  noteLastWrite(index: number, hashes: readonly number[], open: OpenEntry): void {
+  /** Whether a draft has made the last change of the key. The answer is a guess, because slots forget changes. */
+  wasChangedByDraft(bucket: number, key: Uint8Array): boolean {
+    const hash = murmur3(key, 0, key.length, bucket) | 0;
+    const slot = slotOf(hash);
+    return this.#slots[slot + SLOT_HASH] === hash && this.#slots[slot + SLOT_IS_DRAFT] === 1;
+  }
+
+  /** The last write is the commit of a draft, and changes the keys with these hashes. So it need not be parsed. */
+  noteDraft(index: number, hashes: readonly number[], open: OpenEntry): void {
     const { start, end } = open.lastWrite;
     if (this.#unlisted.length === 0 && this.#listedBytes + end - start === open.byteCount)
       this.#listedBytes = open.byteCount;
     this.#listProposed();
-    for (const hash of hashes) this.#note(hash, index);
+    for (const hash of hashes) this.#note(hash, index, true);
   }
 
   /** The commit is the last write, and is noted. Report its result to `decided`. */
@@ -193,9 +204,9 @@ export class LogEnd {
 
   /** An unknown outcome counts as a failure. */
   decided(commit: ForeseenCommit, hasFailed: boolean): void {
-    const place = this.#foreseen.indexOf(commit);
-    if (place < 0) return;
-    this.#foreseen.splice(place, 1);
+    const foreseen = this.#foreseen;
+    if (foreseen[0] === commit) foreseen.shift();
+    else foreseen.splice(foreseen.indexOf(commit), 1);
     if (hasFailed) {
       this.epoch += 1;
       this.#pending.clear();
@@ -232,7 +243,7 @@ export class LogEnd {
   #lastChange(hash: number): number {
     const slots = this.#slots;
     if (slots.length === 0) return this.#anyKeyIndex;
-    const slot = (hash & (SLOT_COUNT - 1)) * SLOT_LENGTH;
+    const slot = slotOf(hash);
     const index = slots[slot + (slots[slot + SLOT_HASH] === (hash | 0) ? SLOT_INDEX : SLOT_OTHERS_INDEX)]!;
     return Math.max(this.#anyKeyIndex, index);
   }
@@ -265,15 +276,20 @@ export class LogEnd {
     }
   }
 
-  #note(hash: number, index: number): void {
+  #note(hash: number, index: number, isDraft = false): void {
     if (this.#slots.length === 0) this.#slots = new Float64Array(SLOT_COUNT * SLOT_LENGTH);
     const slots = this.#slots;
-    const slot = (hash & (SLOT_COUNT - 1)) * SLOT_LENGTH;
+    const slot = slotOf(hash);
     if (slots[slot + SLOT_HASH] !== (hash | 0)) slots[slot + SLOT_OTHERS_INDEX] = slots[slot + SLOT_INDEX]!;
     slots[slot + SLOT_HASH] = hash | 0;
     slots[slot + SLOT_INDEX] = index;
+    slots[slot + SLOT_IS_DRAFT] = isDraft ? 1 : 0;
     if (this.#pending.size > 0) this.#pending.delete(hash | 0);
   }
+}
+
+function slotOf(hash: number): number {
+  return (hash & (SLOT_COUNT - 1)) * SLOT_LENGTH;
 }
 
 /** Null if the command may change any key. Throws INVALID_ARGUMENT if its value does not parse. */

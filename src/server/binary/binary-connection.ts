@@ -26,6 +26,7 @@ import { type BinaryRequest, decodeRequest } from "../../wire/binary-request-for
 import { expand } from "../../wire/body-compression.ts";
 import { PackReader } from "../../wire/message-pack.ts";
 import type { ShownClient } from "../command-api/command-client.ts";
+import { ANYBODY } from "../access/principal.ts";
 import { draftBuckets, operationCountOf } from "./rights.ts";
 import { RequestTimer } from "./request-timer.ts";
 import type { ConnectionPort } from "../connection/connection-port.ts";
@@ -348,12 +349,14 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     const { share, login } = this;
     const argumentCount = operationCountOf(request) * ARGUMENTS_PER_OPERATION;
     if ("bucket" in request) share.become(login.tenantName(request.bucket));
-    const written = "draft" in request ? draftBuckets(request) : null;
+    const written = request.type === "submit" || request.type === "begin" ? draftBuckets(request) : null;
     if (written === null || written.length === 0) return share.command(argumentCount, byteCount);
-    const tenants = new Set(written.map(({ bucket }) => login.tenantName(bucket)));
-    for (const tenant of tenants) {
-      share.become(tenant);
-      if (!share.command(argumentCount / tenants.size, byteCount / tenants.size)) return false;
+    const buckets = [written[0]!.bucket];
+    if (login.principal === ANYBODY)
+      for (const { bucket } of written) if (!buckets.includes(bucket)) buckets.push(bucket);
+    for (const bucket of buckets) {
+      share.become(login.tenantName(bucket));
+      if (!share.command(argumentCount / buckets.length, byteCount / buckets.length)) return false;
     }
     return true;
   }

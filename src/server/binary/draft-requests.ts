@@ -3,19 +3,20 @@
  * session has checked rights and deadlines. Main thread only.
  */
 import type { ClientDraft, Drafts, KeyWrite } from "../../cluster/interactive/interactive.ts";
-import { rangeOf } from "../../record/command-format.ts";
-import type { ErrorReply } from "../../wire/binary-messages.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { CommandType, MODIFIER_KEEPTTL, rangeOf } from "../../record/command-format.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { RequestOf } from "../../wire/binary-request-format.ts";
-import type { DraftContent, DraftJob, FetchRequest } from "../../wire/draft-format.ts";
+import { type DraftContent, type DraftJob, type DraftWrite, type FetchRequest, Ttl } from "../../wire/draft-format.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
-import { problemWith, WriteCommand } from "./key-commands.ts";
+import { problemWith } from "./key-commands.ts";
 import type { PendingRequest, SessionParts } from "./pending-requests.ts";
 import { failure } from "./replies.ts";
 
 export const DECLINED: BinaryReply = { type: "declined" };
-const NOT_PLAIN = failure("INVALID_ARGUMENT", "a draft has only puts and deletes, without conditions or old values");
-const COMMAND = new WriteCommand();
+export const OUTRUN: BinaryReply = { type: "outrun" };
+const NO_MARK = failure("INVALID_ARGUMENT", "the reads of a draft come with the mark of its last fetch");
+const LONG_AGO_MS = 1;
 
 export class DraftRequests {
   /** Rises when the permits that the client has got become void. */
@@ -58,33 +59,34 @@ export class DraftRequests {
     const isValid =
       keys.length > 0 &&
       keys.every(({ length }) => length <= limits.keyBytesMax) &&
-      (bucketNameProblem(bucket) ?? this.keysProblem(reads)) === null;
+      (this.#nameProblem(bucket) ?? this.keysProblem(reads)) === null;
     if (!isValid) return pending.finish(begun, DECLINED);
     let isWaiting = true;
     begun.stop = () => isWaiting && this.attempts.endTurn(transaction);
     this.attempts.fetch(request, (outcome) => {
       isWaiting = false;
-      if (outcome === null || !("kind" in outcome)) pending.finish(begun, outcome ?? DECLINED);
+      if (outcome === "outrun") pending.finish(begun, OUTRUN);
+      else if (outcome === null || !("kind" in outcome)) pending.finish(begun, outcome ?? DECLINED);
       else pending.finish(begun, failure(outcome.code, outcome.message));
     });
   }
 
-  problemWith({ reads, writes }: DraftContent): BinaryReply | null {
-    let problem = this.keysProblem(reads);
-    for (const { bucket, operation } of writes) {
-      const isPlain =
-        (operation.type === "put" || operation.type === "delete") &&
-        operation.condition.kind === "always" &&
-        !operation.returnOld;
-      problem ??= bucketNameProblem(bucket) ?? (isPlain ? this.#operationProblem(operation) : NOT_PLAIN);
-    }
+  problemWith({ mark, reads, writes }: DraftContent): BinaryReply | null {
+    let problem = mark === null && reads.length > 0 ? NO_MARK : (this.keysProblem(reads) ?? this.keysProblem(writes));
+    const { limits } = this.#session;
+    for (const { key, value } of writes)
+      if (value !== null && value.length > limits.valueBytesMax)
+        problem ??= problemWith({ type: "append", key, value }, limits, false);
     return problem;
   }
 
   keysProblem(keys: readonly { readonly bucket: string; readonly key: Uint8Array }[]): BinaryReply | null {
+    const { limits } = this.#session;
     let problem: BinaryReply | null = null;
-    for (const { bucket, key } of keys)
-      problem ??= bucketNameProblem(bucket) ?? this.#operationProblem({ type: "persist", key });
+    for (const { bucket, key } of keys) {
+      problem ??= this.#nameProblem(bucket);
+      if (key.length > limits.keyBytesMax) problem ??= problemWith({ type: "persist", key }, limits, false);
+    }
     return problem;
   }
 
@@ -93,26 +95,31 @@ export class DraftRequests {
     const { coordinator, handlers } = this.#session;
     const appended: KeyWrite[] = [];
     for (const job of jobs) {
-      const puts = bucketNameProblem(job.bucket) === null ? (handlers.putsOfJob?.(coordinator, job) ?? null) : null;
+      const puts = this.#nameProblem(job.bucket) === null ? (handlers.putsOfJob?.(coordinator, job) ?? null) : null;
       if (puts === null) return null;
       for (const put of puts) appended.push(keyWrite(job.bucket, put.key, put));
     }
     return { mark, reads, writes: writes.map((write) => this.#writeOf(write)), appended };
   }
 
-  #writeOf({ bucket, operation }: DraftContent["writes"][number]): KeyWrite {
-    const { coordinator } = this.#session;
-    const { key } = operation;
-    let nowMs = 0;
-    if (operation.type === "put" && operation.expiry.kind === "ttl") {
+  #writeOf({ bucket, key, value, ttlMs }: DraftWrite): KeyWrite {
+    const write = { type: CommandType.put as CommandType, modifiers: 0, value: value ?? EMPTY_BYTES, expiryMs: 0 };
+    if (value === null) write.type = CommandType.delete;
+    else if (ttlMs === Ttl.passed) write.expiryMs = LONG_AGO_MS;
+    else if (ttlMs === Ttl.kept) {
+      write.type = CommandType.conditionalPut;
+      write.modifiers = MODIFIER_KEEPTTL;
+    } else if (ttlMs !== Ttl.none) {
+      const { coordinator } = this.#session;
       const ref = coordinator.buckets.ref(bucket);
-      nowMs = coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
+      write.expiryMs = coordinator.keysOf(ref).timeOf(ref, rangeOf(key)) + ttlMs;
     }
-    return keyWrite(bucket, key, COMMAND.become(operation as Parameters<WriteCommand["become"]>[0], nowMs, true));
+    return keyWrite(bucket, key, write);
   }
 
-  #operationProblem(operation: Parameters<typeof problemWith>[0]): ErrorReply | null {
-    return problemWith(operation, this.#session.limits, false);
+  /** Checking a name takes longer than finding its bucket. */
+  #nameProblem(bucket: string): BinaryReply | null {
+    return this.#session.coordinator.buckets.ref(bucket).id !== 0 ? null : bucketNameProblem(bucket);
   }
 }
 

@@ -59,16 +59,20 @@ export function* addInTransaction(to: Jobs, adding: Adding, transaction: Interac
 }
 
 /** The same for the job of a draft. An open transaction gives the errors, so any such job is left to one. */
-export const putsOfJob: PutsOfJob = (coordinator, { bucket, queue, attempts, job }) => {
+export const putsOfJob: PutsOfJob = (coordinator, job) => {
+  const { bucket, queue, attempts } = job;
   const { id, settings } = coordinator.buckets.ref(bucket);
-  if (id === 0 || !isForQueues(settings) || queueNameProblem(queue) !== null || job.isIdChosen) return null;
+  if (id === 0 || !isForQueues(settings) || queueNameProblem(queue) !== null) return null;
   const to = { node: coordinator.partOf(NodeQueues), queue: byteString(queue) };
   const puts = caught(() => putsOf(to, { attempts, jobs: [job] })[0]!);
   return puts instanceof EnvelopeError ? null : puts;
 };
 
 /** For each job the puts of its value, its place and its entry. Throws INVALID_ARGUMENT and TOO_LARGE. */
-function putsOf({ node, queue }: Pick<Jobs, "node" | "queue">, { jobs, attempts }: Adding): WriteOperation[][] {
+function putsOf(
+  { node, queue }: Pick<Jobs, "node" | "queue">,
+  { jobs, attempts }: { readonly jobs: readonly Omit<NewJob, "isIdChosen">[]; readonly attempts: number },
+): WriteOperation[][] {
   const { nowMs, transactionBytesMax } = node;
   return jobs.map(({ id: idBytes, atMs, delayMs, order, value }) => {
     const problem = jobIdProblem(idBytes);
