@@ -23,8 +23,10 @@ export interface Cell {
 
 export const MEASURES = ["waits", "runs", "bytes"] as const;
 export type Measure = (typeof MEASURES)[number];
-/** What one request costs. */
-export type Cost = Readonly<Record<Measure, number>>;
+/**
+ * What one request costs. Only limits judge `requests`, which a typed client sends for it, so the record lacks them.
+ */
+export type Cost = Readonly<Record<Measure, number>> & { readonly requests?: number };
 /** The costs of cells, by `nameOf`. */
 export type Costs = ReadonlyMap<string, Cost>;
 

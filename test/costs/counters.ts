@@ -1,20 +1,23 @@
-/** Counts the runs of scripts, and the bytes that simulated nodes store. */
+/** Counts the runs of scripts, the requests of typed clients, and the bytes that simulated nodes store. */
+import { SocketChannel } from "../../src/client/transport/socket-channel.ts";
 import { GroupBuffer } from "../../src/engine/wal/group-buffer.ts";
 import { ScriptRun } from "../../src/modules/scripts/ports/script-run.ts";
 import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 
 const { run } = ScriptRun.prototype;
 const { add } = GroupBuffer.prototype;
+const { send } = SocketChannel.prototype;
 const { open } = SimDisk.prototype;
 
 /** The sums over all nodes. They grow until they are disposed of. */
 export interface Counters extends Disposable {
   runs: number;
+  requests: number;
   bytes: number;
 }
 
 export function startCounting(): Counters {
-  const counters = { runs: 0, bytes: 0, [Symbol.dispose]: stopCounting };
+  const counters = { runs: 0, requests: 0, bytes: 0, [Symbol.dispose]: stopCounting };
 
   // A script that has waited for a key continues with another call of `run`.
   const started = new WeakSet<ScriptRun>();
@@ -22,6 +25,11 @@ export function startCounting(): Counters {
     if (!started.has(this)) counters.runs += 1;
     started.add(this);
     return run.apply(this, args);
+  };
+
+  SocketChannel.prototype.send = function (...args) {
+    counters.requests += 1;
+    return send.apply(this, args);
   };
 
   // The files of the log also contain padding and preallocated zeros, so entries are counted before they get there.
@@ -45,5 +53,6 @@ export function startCounting(): Counters {
 function stopCounting(): void {
   ScriptRun.prototype.run = run;
   GroupBuffer.prototype.add = add;
+  SocketChannel.prototype.send = send;
   SimDisk.prototype.open = open;
 }

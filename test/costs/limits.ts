@@ -3,14 +3,17 @@ import type { Exception, Limit } from "./rules.ts";
 
 /** The rules cannot guard all of these, because some are the cells with which the rules compare. */
 export const LIMITS: readonly Limit[] = [
-  { load: "own key and counter", setUp: "four shards", waitsMax: 20 },
-  { load: "multi and counter", setUp: "four shards", waitsMax: 25 },
-  { load: "incr", setUp: "a schema", waitsMax: 4 },
-  { load: "multi and counter", setUp: "a schema", waitsMax: 4 },
-  { load: "json field", setUp: "a schema", waitsMax: 4 },
+  { load: "own key and counter", setUp: "four shards", most: { waits: 20 } },
+  { load: "multi and counter", setUp: "four shards", most: { waits: 25 } },
+  { load: "incr", setUp: "a schema", most: { waits: 4 } },
+  { load: "multi and counter", setUp: "a schema", most: { waits: 4 } },
+  { load: "json field", setUp: "a schema", most: { waits: 4 } },
   // One more than the sign-up with a guard key on a leader.
-  { load: "sign-up with a query", setUp: "plain", waitsMax: 5.5 },
-  { load: "pipeline", setUp: "four shards with a quota and a schema", waitsMax: 25 },
+  { load: "sign-up with a query", setUp: "plain", most: { waits: 5.5 } },
+  { load: "pipeline", setUp: "four shards with a quota and a schema", most: { waits: 25 } },
+  // A follower takes no drafts, and a client that reaches the leader sends its transactions there.
+  { load: "typed transfer", setUp: "plain", place: "a leader", most: { requests: 3 } },
+  { load: "sale", setUp: "plain", place: "a leader", most: { runs: 1.1 } },
 ];
 
 /** The clients of these lasting loads take turns for longer than their timeout, so some of them may get errors. */
@@ -116,9 +119,16 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     rule: "crowds",
     loads: ["transaction on one key"],
-    setUps: WITHOUT_FEATURES,
+    setUps: ["four shards"],
     cost: { waits: 1_000 },
-    reason: "Typed transactions on one key take turns, so each waits for a commit of every other client.",
+    reason: "A commit over shards holds the key through its syncs, so each waits for a commit of every other client.",
+  },
+  {
+    rule: "set-ups",
+    loads: ["transaction on one key"],
+    setUps: ["a unique index"],
+    cost: { waits: 36 },
+    reason: "The index may refuse a commit, so the next transaction waits for its result before it reads the key.",
   },
   {
     rule: "crowds",

@@ -38,6 +38,8 @@ interface Common {
   readonly sharesKey?: true;
   /** Its requests take long to simulate, so each client makes fewer. */
   readonly isHeavy?: true;
+  /** The requests of each client, if a steady state needs more than usual. */
+  readonly rounds?: number;
   /** The requests of each client in a crowd, if the usual number is too small. */
   readonly crowdRounds?: number;
   /** The set-ups in which it does not run. */
@@ -85,6 +87,7 @@ const hasLetters = (turns: readonly Turn[]): Exchange[] => [
 
 const hasFeatures = (setUp: SetUp): boolean =>
   setUp !== SET_UPS.plain && setUp !== SET_UPS["four shards"] && !setUp.cores;
+const isNotPlain = (setUp: SetUp): boolean => setUp !== SET_UPS.plain;
 const SCHEMAS = { reason: "A bucket with a schema refuses collections.", has: ({ schema }) => schema !== undefined };
 const DOCUMENT: Exchange[] = [['SET doc {"n":0}', "OK"]];
 const hasField = (): Exchange[] => [["GET doc", '{"n":1}']];
@@ -266,6 +269,30 @@ export const LOADS: Record<string, Load> = {
     isHeavy: true,
     call: (db, { key }, attempted) => transact(db, "counter", key, attempted),
     after: hasBoth,
+  },
+  sale: {
+    sharesKey: true,
+    isHeavy: true,
+    // The first transactions meet the conflict that makes the key hot.
+    rounds: 16,
+    skips: { reason: "It measures the attempts of a long run, on which features have no effect.", has: isNotPlain },
+    call: (db, { key }, attempted) => transact(db, "counter", key, attempted),
+    after: hasBoth,
+  },
+  "typed transfer": {
+    isHeavy: true,
+    skips: { reason: "It measures its requests, on which features have no effect.", has: isNotPlain },
+    call: (db, { client }, attempted) =>
+      db.transaction(async (tx) => {
+        attempted();
+        const accounts = tx.bucket<number>(BUCKET);
+        const payer = (await accounts.get(`payer${client}`)) ?? 0;
+        const payee = (await accounts.get(`n${client}`)) ?? 0;
+        await accounts.put(`payer${client}`, payer - 1);
+        await accounts.put(`n${client}`, payee + 1);
+        return undefined;
+      }),
+    after: hasOwnCounters,
   },
   "unchanged key after a conflict": {
     sharesKey: true,

@@ -1,4 +1,6 @@
-/** Measures one cell or lasting load. Each has a new cluster, so its figures do not depend on those that ran before it. */
+/**
+ * Measures one cell or lasting load. Each has a new cluster, so its figures do not depend on those that ran before it.
+ */
 import { type SimulatedPeer, SYNC_MS } from "../server/resp/simulated-ports.ts";
 import { type Cell, CLIENTS, type Cost, figureText, SET_UPS } from "./cells.ts";
 import { startCounting } from "./counters.ts";
@@ -104,7 +106,7 @@ export async function measure(cell: Cell, load: Load = LOADS[cell.load]): Promis
 
   using counters = startCounting();
   const { usual, crowd } = load.isHeavy ? HEAVY_ROUNDS : ROUNDS;
-  const rounds = cell.clients > CLIENTS ? (load.crowdRounds ?? crowd) : usual;
+  const rounds = cell.clients > CLIENTS ? (load.crowdRounds ?? crowd) : (load.rounds ?? usual);
   const startMs = cluster.scheduler.nowMs;
   await trial.run(async (request) => {
     for (let round = 0; round < rounds; round++) await request(round > 0);
@@ -116,6 +118,7 @@ export async function measure(cell: Cell, load: Load = LOADS[cell.load]): Promis
     waits: Number(figureText("waits", elapsedMs / SYNC_MS / rounds)),
     runs: Number(figureText("runs", (counters.runs + trial.attemptCount) / turns.length)),
     bytes: Number(figureText("bytes", counters.bytes / cluster.running.length / turns.length)),
+    requests: counters.requests / turns.length,
   };
   trial.check();
   return cost;
@@ -161,8 +164,8 @@ async function connectionOf(
 ): Promise<() => Requester> {
   if ("call" in load) {
     const db = await clients.connect(cluster.nodeAt(place));
-    // The first write of a client opens its session.
-    await db.bucket(BUCKET).put("first", 1);
+    // The first write of a client opens its session, and its first transaction gets the permit for the bucket.
+    await db.transaction((tx) => tx.bucket(BUCKET).put("first", 1));
     return () => async (turn, attempted) => {
       if (load.beside !== undefined) besides.push(load.beside(db, turn));
       const count = await load.call(db, turn, attempted);

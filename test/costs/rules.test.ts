@@ -133,7 +133,7 @@ test("an exception is not called needless if a filter has left out one of its ce
 });
 
 test("a limit holds in both places, and must name a cell", () => {
-  const limit = { load: "incr", setUp: "a schema", waitsMax: 4 };
+  const limit = { load: "incr", setUp: "a schema", most: { waits: 4 } };
   const costs = tableOf({ [SCHEMA]: { waits: 4 }, [SCHEMA_ON_FOLLOWER]: { waits: 4.1 } });
   expect(brokenLimits(costs, [limit])).toEqual([`${SCHEMA_ON_FOLLOWER}: 4.1 waits, but its limit is 4`]);
   expect(brokenLimits(costs, [{ ...limit, load: "typo" }])).toHaveLength(1);

@@ -22,11 +22,13 @@ const REPEATS_STRIDE = 11;
 /** The rules compare a figure with at least the cost of one small script, because a request may cost nothing. */
 const LEAST: Cost = { waits: 1, runs: 1, bytes: 64 };
 
-/** The most waits of a load in a set-up, with the usual number of clients on a leader and on a follower. */
+/** The most that a load costs in a set-up, with the usual number of clients on a leader and on a follower. */
 export interface Limit {
   readonly load: string;
   readonly setUp: string;
-  readonly waitsMax: number;
+  /** The limit holds only here. */
+  readonly place?: Cell["place"];
+  readonly most: Partial<Cost>;
 }
 
 /** Each of its loads breaks a rule in each of its set-ups, with each of its measures and in at least one place. */
@@ -109,13 +111,16 @@ export function needlessExceptions(costs: Costs, exceptions: readonly Exception[
 }
 
 export function brokenLimits(costs: Costs, limits: readonly Limit[]): string[] {
-  return limits.flatMap(({ load, setUp, waitsMax }) => {
+  return limits.flatMap(({ load, setUp, place, most }) => {
     const cells = CELLS.filter((cell) => cell.load === load && cell.setUp === setUp && isUsual(cell));
     if (cells.length === 0) return `${load} / ${setUp}: a limit names it, but the table has no such cell`;
-    return cells.map(nameOf).flatMap((name) => {
-      const waits = costs.get(name)?.waits ?? 0;
-      return waits > waitsMax ? `${name}: ${waits} waits, but its limit is ${waitsMax}` : [];
-    });
+    const names = cells.filter((cell) => (place ?? cell.place) === cell.place).map(nameOf);
+    return names.flatMap((name) =>
+      Object.entries(most).flatMap(([measure, max]) => {
+        const figure = costs.get(name)?.[measure] ?? 0;
+        return figure > max ? `${name}: ${figure} ${measure}, but its limit is ${max}` : [];
+      }),
+    );
   });
 }
 

@@ -243,6 +243,8 @@ export class DraftAttempts implements Drafts {
       if (answers.every(Boolean)) this.#resume(fetch);
       else fetch.answer(null);
     });
+    // The cold reads of all fetches go to the shard together, in the next turn.
+    this.#host.node.turns.wake();
   }
 }
 
