@@ -134,13 +134,9 @@ export class Stretches {
       this.remove(space, at);
   }
 
-  forgetSpace(id: number): void {
-    const space = this.#spaces.get(id);
-    while (space !== undefined && space.stretches.length > 0) this.remove(space, space.stretches.length - 1);
-  }
-
   clear(): void {
-    for (const id of this.#spaces.keys()) this.forgetSpace(id);
+    for (const space of this.#spaces.values())
+      while (space.stretches.length > 0) this.remove(space, space.stretches.length - 1);
     assert(this.byteCount === 0, "each stretch is charged once");
   }
 

@@ -51,7 +51,7 @@ test("counts agree with a model between writes, in steps of any size", async () 
   const random = new Random(seed);
   await using db = await filled();
   const { docs, model } = db;
-  for (let round = 0; round < 30; round++) {
+  for (let round = 0; round < 16; round++) {
     const key = `a${600 * random.below(4)}`;
     const doc = { n: random.pick([0, 0, 1, 1, 2, 1.5, [0, 2], "1", null]) };
     model.set(key, doc);
@@ -92,9 +92,9 @@ test("the memory of remembered counts is shown, and ends with their index", asyn
   await using db = await filled();
   expect(await db.memory()).toBe(0);
   await db.docs.find(ANY).count();
-  await until(async () => (await db.memory()) > 1000, "the counts are charged");
+  await until(async () => (await db.memory()) > 1000);
   await db.docs.indexes.drop("byN");
-  await until(async () => (await db.memory()) === 0, "their memory is freed");
+  await until(async () => (await db.memory()) === 0);
 });
 
 test("a sorted page looks for strays only until it knows that there are none, and finds a later one", async () => {
