@@ -35,11 +35,11 @@ export class Faults {
   readonly #mildFaultMs = new Map<Program, number>();
 
   readonly #ofCluster: Record<string, (node: string, ms: number) => void> = {
-    "a node is killed": (node, ms) => this.#kill(node, ms),
+    "a node is killed": (node, ms) => this.kill(node, ms),
     "a node is paused": (node, ms) => this.#run.cluster.nodes[node].pause(ms),
-    "a node is partitioned": (node, ms) => this.#partition(node, ms),
+    "a node is partitioned": (node, ms) => this.partition(node, ms),
     "all nodes lose power": (_, ms) => {
-      for (const node of NODE_NAMES) this.#kill(node, ms, { sector: 0.5 });
+      for (const node of NODE_NAMES) this.kill(node, ms, { sector: 0.5 });
     },
   };
 
@@ -74,7 +74,7 @@ export class Faults {
     "a node is killed during a request": ({ link, ms }) => {
       // More kills would leave the cluster no time to work.
       if (this.#run.cluster.running.length === NODE_NAMES.length && this.#run.random.chance(0.3))
-        this.#later(this.#run.random.fraction() * EXECUTION_MS, () => this.#kill(link.node, ms));
+        this.#later(this.#run.random.fraction() * EXECUTION_MS, () => this.kill(link.node, ms));
     },
   };
 
@@ -82,8 +82,12 @@ export class Faults {
     const names = [this.#ofCluster, this.#ofProgram, this.#aimed].flatMap(Object.keys);
     const types = ["operation", "batch", "commit", "settle", "openSession", "addJobs", "workJobs", "finishJob"];
     const others = ["awaitJobs", "awaitElement", "watch", "subscribe", "publish", "setSchedule", "removeSchedule"];
+    const ofDrafts = ["permit", "fetch", "submit", "confirm"];
     this.#run = run;
-    run.expect(...names.map((name) => `fault: ${name}`), ...[...types, ...others].map((type) => `fault at: ${type}`));
+    run.expect(
+      ...names.map((name) => `fault: ${name}`),
+      ...[...types, ...others, ...ofDrafts].map((type) => `fault at: ${type}`),
+    );
   }
 
   /** Every program loses its connections to a node that dies. Only an exposed one gets faults of its own. */
@@ -99,13 +103,16 @@ export class Faults {
     this.#ordered.set(program, { name, ms });
   }
 
-  async inject(): Promise<void> {
+  /** The rough phase has `rate` times the usual number of faults. */
+  async inject(rate: number): Promise<void> {
     const { random } = this.#run;
     const aim = (): void => void this.#aimedTypes.add(random.pickIfAny([...this.#seenTypes]) ?? "");
     await Promise.all([
-      this.#during("rough", PERIOD_MS.cluster, () => this.#strike(this.#ofCluster, random.pick(NODE_NAMES))),
-      this.#during("rough", PERIOD_MS.program, () => this.#strike(this.#ofProgram, random.pick(this.#connected))),
-      this.#during("rough", PERIOD_MS.aimed, aim),
+      this.#during("rough", PERIOD_MS.cluster / rate, () => this.#strike(this.#ofCluster, random.pick(NODE_NAMES))),
+      this.#during("rough", PERIOD_MS.program / rate, () =>
+        this.#strike(this.#ofProgram, random.pick(this.#connected)),
+      ),
+      this.#during("rough", PERIOD_MS.aimed / rate, aim),
     ]);
     // The keepalive of TCP ends a broken connection on which the program sends nothing.
     for (const { links } of this.#programs) for (const link of links) if (link.isBroken) link.cut();
@@ -184,7 +191,7 @@ export class Faults {
   }
 
   /** After a power cut, the programs are not told that their connections have ended before the node is back. */
-  #kill(name: string, ms: number, survival?: { readonly sector: number }): void {
+  kill(name: string, ms: number, survival?: { readonly sector: number }): void {
     const node = this.#run.cluster.nodes[name];
     if (!node.isUp) return;
     const links = this.#programs.flatMap(({ links }) => [...links].filter((link) => link.node === name));
@@ -195,7 +202,7 @@ export class Faults {
   }
 
   /** The programs still reach the node. */
-  #partition(node: string, ms: number): void {
+  partition(node: string, ms: number): void {
     const { wire } = this.#run.cluster;
     const directions = NODE_NAMES.flatMap((other) => [
       [node, other],

@@ -42,6 +42,8 @@ export interface CallRules {
   readonly isSentOnce?: boolean;
   /** How long it may wait besides its requests, each of which has the whole timeout. */
   readonly waitMs?: number;
+  /** They replace the random timeout or signal. */
+  readonly options?: CallOptions;
 }
 
 /** Whether a call with this fate may have taken effect so often. */
@@ -61,6 +63,8 @@ export class Program implements LinkOwner {
   onRequest: LinkOwner["onRequest"] = () => undefined;
   /** It cannot connect to any node until then. */
   awayUntilMs = 0;
+  /** It cannot connect to this node. */
+  unreachableNode: string | null = null;
   /** Set by `connect`. */
   db!: Database;
   readonly #run: Run;
@@ -124,7 +128,7 @@ export class Program implements LinkOwner {
     rules: CallRules = {},
   ): Promise<Outcome<T>> {
     const run = this.#run;
-    const options = this.#drawOptions();
+    const options = rules.options ?? this.#drawOptions();
     const label = `${kind} ${subject} of ${this.name}`;
     const outcome: Outcome<T> = { fate: "unknown", label, startMs: run.nowMs, endMs: Infinity };
     const limitMs = this.#durationMsMax(options, rules);
@@ -189,6 +193,7 @@ export class Program implements LinkOwner {
   }
 
   dial(node: string): Link["socket"] {
-    return new Link(this.#run, this, node, this.#run.nowMs >= this.awayUntilMs).socket;
+    const isReachable = this.#run.nowMs >= this.awayUntilMs && node !== this.unreachableNode;
+    return new Link(this.#run, this, node, isReachable).socket;
   }
 }

@@ -7,6 +7,7 @@
  * Every promise about safety is checked in all phases. The mild phase adds those about progress: a program must not
  * notice its faults.
  */
+import type { ClusterNode } from "../../../src/cluster/cluster-node.ts";
 import { Random } from "../../../src/core/random.ts";
 import { newPort } from "../../../src/sim/bank/sim-port.ts";
 import type { Accept } from "../../../src/env/network.ts";
@@ -36,6 +37,7 @@ export class Run implements Disposable {
   readonly random: Random;
   readonly cluster: SimulatedCluster;
   readonly runtime: SimulatedRuntime;
+  readonly shardCount: number;
   readonly violations: string[] = [];
   /** How often each fault and outcome was reached. */
   readonly counts = new Map<string, number>();
@@ -46,12 +48,15 @@ export class Run implements Disposable {
   readonly #failure = Promise.withResolvers<void>();
   /** At a low limit, requests wait in the client, where they are certainly not executed. */
   readonly #requestsInflightMax: number;
+  /** One for each life of a node. */
+  readonly #lives: ClusterNode[] = [];
   #beginMs = Infinity;
 
   constructor(seed: number, listener: ((line: string) => void) | null) {
     this.random = new Random(~seed);
     this.#requestsInflightMax = seed % 2 === 0 ? 8 : 1_024;
     const shardCount = [2, 2, 1][seed % 3];
+    this.shardCount = shardCount;
     this.cluster = new SimulatedCluster(NODE_NAMES.length, { seed, shardCount, sizeFactor: 16 });
     this.cluster.lines.push = (line) => listener?.(line);
     Object.assign(this.cluster.world.syncDelayMs, { min: 0.5, max: this.random.pick([1, 3, 8]) });
@@ -114,8 +119,17 @@ export class Run implements Disposable {
     for (const name of names) this.counts.set(name, this.counts.get(name) ?? 0);
   }
 
-  count(name: string): void {
-    this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
+  count(name: string, by = 1): void {
+    this.counts.set(name, (this.counts.get(name) ?? 0) + by);
+  }
+
+  /** Call this at the end. It adds the figures of the nodes, over all their lives. */
+  countDrafts(): void {
+    for (const { subsystems } of this.#lives) {
+      const { transactions_drafts: applied, transactions_drafts_pending: pending } = subsystems.figures();
+      this.count("drafts: committed with one request", applied + pending);
+      this.count("drafts: of these after reading a pending value", pending);
+    }
   }
 
   fail(violation: string): void {
@@ -154,6 +168,7 @@ export class Run implements Disposable {
 
   #openPort(name: string): void {
     const { running } = this.cluster.nodes[name];
+    this.#lives.push(running);
     this.ports.set(name, newPort(running, { requestsInflightMax: this.#requestsInflightMax }));
     // The other simulation covers the comparison of replicas, which is costly.
     running.coordinator.comparisons.background.bytesPerSecond = 0;

@@ -34,11 +34,11 @@ export class Stage implements Disposable {
     this.faults.add(this.auditor, false);
   }
 
-  /** It is not connected yet. */
-  newProgram(options: Partial<ConnectOptions> = {}): Program {
+  /** It is not connected yet. Only an exposed one gets faults of its own. */
+  newProgram(options: Partial<ConnectOptions> = {}, isExposed = true): Program {
     const program = new Program(this.run, `p${this.#all.size + 1}`, options);
     this.#all.set(program.process, program);
-    this.faults.add(program, true);
+    this.faults.add(program, isExposed);
     return program;
   }
 

@@ -1,9 +1,34 @@
-/** Mistakes in the TypeScript client, which its own simulation must find. */
+/** Mistakes in the TypeScript client and in the node's part of its drafts, which its own simulation must find. */
 function bug(file: string, text: string, replacement: string) {
   return { changes: [{ file: `src/client/${file}`, text, replacement }], seedCount: 30, weather: "client" } as const;
 }
 
+/** A mistake in the node's part of the client's drafts. */
+function draftBug(file: string, text: string, replacement: string) {
+  return { ...bug(file, text, replacement), changes: [{ file: `src/cluster/interactive/${file}`, text, replacement }] };
+}
+
 export const PLANTED_CLIENT_BUGS = {
+  "the client's draft fetches without a check of its earlier reads": draftBug(
+    "draft-attempts.ts",
+    "reads.check(read, mark, known[place])",
+    '"current"',
+  ),
+  "the client's draft returns a pending value": draftBug(
+    "draft-attempts.ts",
+    "next.isPending || !reads.group.isAlone ||",
+    "next.isPending ? false : !reads.group.isAlone ||",
+  ),
+  "the client's draft has its stamps accepted in another term": draftBug(
+    "draft-reads.ts",
+    "mark.term === term && ",
+    "",
+  ),
+  "the client's draft is applied twice when its commit is resent": draftBug(
+    "draft-commit.ts",
+    "{ once, isVersioned: false }",
+    "{ once: undefined, isVersioned: false }",
+  ),
   "the client adds a job without its session": bug(
     "queues/producer.ts",
     '({ type: "addJobs", once,',
