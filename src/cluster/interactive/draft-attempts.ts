@@ -44,6 +44,7 @@ interface Fetch {
   request: FetchRequest;
   readonly answer: FetchAnswer;
   askCount: number;
+  coldCount: number;
   /** The shard's answers, for the new keys and then for the earlier reads. */
   readonly known: (KnownVersion | undefined)[];
 }
@@ -87,7 +88,7 @@ export class DraftAttempts implements Drafts {
     const { transaction, mark, bucket, keys, deadlineMs } = request;
     const reads = DraftReads.begin(this.#host, mark, bucket, keys[0]!);
     if (reads === null) return answer(null);
-    const fetch: Fetch = { request, answer, askCount: 0, known: [] };
+    const fetch: Fetch = { request, answer, askCount: 0, coldCount: 0, known: [] };
     const wanted = this.#hotKeys(reads, request);
     if (wanted === null) return this.#read(fetch, reads);
     const turn = this.#turns.get(transaction) ?? this.#newTurn(transaction, reads.group);
@@ -210,6 +211,7 @@ export class DraftAttempts implements Drafts {
     if (byteCount > DRAFT_BYTES_MAX) return answer(null);
     if (isChanging || cold.length > 0) return this.#askShard(fetch, reads, cold, isChanging);
     const { keyUse } = this.#host;
+    reads.group.countMemoryReads(Math.max(0, keys.length - fetch.coldCount));
     for (const key of keys) {
       reads.group.noteRead(bucketId, rangeOf(key));
       if (keyUse.isOn) keyUse.count(name, rangeOf(key), false);
@@ -229,6 +231,7 @@ export class DraftAttempts implements Drafts {
     const { group, admission, arenaEpoch } = reads;
     if (++fetch.askCount > ASKS_MAX) return fetch.answer(null);
     fetch.request = owned(fetch.request);
+    fetch.coldCount += cold.length;
     const ask = (i: number, answer: (isUsable: boolean) => void): void => {
       if (i < cold.length) {
         readCold(group, cold[i]!, this.#client.account, (version) => {

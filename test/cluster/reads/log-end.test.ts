@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { Write } from "../../../src/cluster/api/write.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { encodeSections } from "../../../src/record/sections-format.ts";
 import { BitCombination, encodeCombinedBits } from "../../../src/record/strings/bit-combination-format.ts";
@@ -114,4 +115,31 @@ test("the same key in another bucket delays nothing; an unknown or invalid comma
     write(type, "a", utf8("v"), id);
     expect(read("k")).toBe("waits");
   }
+});
+
+test("each failure of a foreseen commit removes all pending versions, and raises the epoch", () => {
+  const { leading, bucket } = stalled();
+  const { admission } = leading.group;
+  const logEnd = admission.followLogEnd();
+  const foresee = (name) => {
+    const key = utf8(name);
+    const write = Object.assign(new Write().set(CommandType.put, rangeOf(key), rangeOf(key)), { bucket: bucket.id });
+    const index = admission.write(write, IGNORED, 0);
+    const hash = murmur3(key, 0, key.length, bucket.id) | 0;
+    const version = { ...leading.group.newestStamp, expiryMs: 0, value: key, isPending: true };
+    const commit = { index, versions: [{ ...version, bucket: bucket.id, key, hash, index }] };
+    admission.noteDraft(index, [hash]);
+    logEnd.foresee(commit);
+    return commit;
+  };
+  const find = (name) => admission.followLogEnd().find(bucket.id, utf8(name));
+  const [first, second] = [foresee("a"), foresee("b")];
+  let isConfirmed = false;
+  logEnd.afterForeseen(() => (isConfirmed = true));
+  expect([find("a").isPending, find("b").isPending]).toEqual([true, true]);
+  logEnd.decided(first, true);
+  expect([find("a"), find("b"), logEnd.epoch, isConfirmed]).toEqual(["changing", "changing", 1, false]);
+  foresee("c");
+  logEnd.decided(second, true);
+  expect([find("c"), logEnd.epoch]).toEqual(["changing", 2]);
 });
