@@ -2,7 +2,7 @@
  * The messages of an attempt that keeps its reads and writes in the client, as a *draft*. Each request brings the
  * earlier reads with it (cluster/interactive/draft-attempts.ts). The comment of a row begins with its reply.
  *
- *   fetch    [deadlineMs, transaction, mark?, [read…], bucket str, [key bin…]]
+ *   fetch    [deadlineMs, transaction, mark?, [read…], bucket str, [key bin…], [lock…]]
  *   fetched  [mark, mustConfirm bool, bucketId, [version…]]
  *   submit   [deadlineMs, transaction, timeoutMs, once, draft, [job…]]
  *   draft    [mark?, [read…], [write…]]
@@ -10,6 +10,7 @@
  *   read     [bucket str, bucketId, key bin, high, low, expiryMs]
  *   version  [high, low, expiryMs, value bin]
  *   write    [bucket str, key bin, value bin?, ttlMs]
+ *   lock     [bucket str, key bin, isExclusive bool]
  *   job      [bucket str, queue bin, attempts, id bin, atMs?, delayMs, order, value bin]
  *
  * Clients on other runtimes share this file, so it does not use Bun.
@@ -96,6 +97,8 @@ export interface FetchRequest extends Omit<DraftContent, "writes"> {
   readonly transaction: number;
   readonly bucket: string;
   readonly keys: readonly Uint8Array[];
+  /** The keys of a draft that was outrun. Their turns are taken together with those of `keys`. */
+  readonly locks: InheritedLocks;
 }
 
 export interface FetchedReply {
@@ -227,6 +230,13 @@ const JOB = fields<DraftJob>(8, {
   }),
 });
 
+const bucket = text(NAME_BYTES_MAX);
+
+export const inheritedLocks = listOf(
+  struct({ bucket, key: bytes, isExclusive: bool }),
+  DRAFT_READS_MAX + DRAFT_WRITES_MAX,
+);
+
 const READS = listOf(READ, DRAFT_READS_MAX);
 const KEYS = listOf(bytes, DRAFT_READS_MAX);
 const VERSIONS = listOf(VERSION, DRAFT_READS_MAX);
@@ -242,14 +252,15 @@ export const draft = fields<DraftContent>(3, {
   read: (from) => ({ mark: ANY_MARK.read(from), reads: READS.read(from), writes: WRITES.read(from) }),
 });
 
-const FETCH = fields<FetchRequest>(6, {
-  write(into, { deadlineMs, transaction, mark, reads, bucket, keys }) {
+const FETCH = fields<FetchRequest>(7, {
+  write(into, { deadlineMs, transaction, mark, reads, bucket, keys, locks }) {
     packInteger(into, deadlineMs);
     packInteger(into, transaction);
     ANY_MARK.write(into, mark);
     READS.write(into, reads);
     packText(into, bucket);
     KEYS.write(into, keys);
+    inheritedLocks.write(into, locks);
   },
   read: (from) => ({
     type: "fetch",
@@ -259,6 +270,7 @@ const FETCH = fields<FetchRequest>(6, {
     reads: READS.read(from),
     bucket: from.name(NAME_BYTES_MAX),
     keys: KEYS.read(from),
+    locks: inheritedLocks.read(from),
   }),
 });
 
@@ -297,13 +309,6 @@ const SUBMIT = fields<SubmitRequest>(6, {
     jobs: JOBS.read(from),
   }),
 });
-
-const bucket = text(NAME_BYTES_MAX);
-
-export const inheritedLocks = listOf(
-  struct({ bucket, key: bytes, isExclusive: bool }),
-  DRAFT_READS_MAX + DRAFT_WRITES_MAX,
-);
 
 export const DRAFT_REQUESTS = {
   /** `permitted`, or `declined` if only an open transaction can tell the result of a write to the key. */

@@ -12,12 +12,13 @@ const writes = [
   { bucket: "accounts", key, value: utf8("70"), ttlMs: -1 },
   { bucket: "journal", key: utf8("t1"), value: null, ttlMs: 0 },
 ];
+const locks = [{ bucket: "accounts", key, isExclusive: true }];
 const job = { bucket: "queues", queue: utf8("mail"), attempts: 3, id: utf8("j1"), atMs: null, delayMs: 50, order: 8 };
 
 export const DRAFT_REQUESTS: BinaryRequest[] = [
   { type: "permit", deadlineMs: 0, bucket: "accounts", key },
-  { type: "fetch", ...HEAD, mark: null, reads: [], bucket: "accounts", keys: [key] },
-  { type: "fetch", ...HEAD, mark, reads, bucket: "accounts", keys: [utf8("bob"), utf8("")] },
+  { type: "fetch", ...HEAD, mark: null, reads: [], bucket: "accounts", keys: [key], locks },
+  { type: "fetch", ...HEAD, mark, reads, bucket: "accounts", keys: [utf8("bob"), utf8("")], locks: [] },
   {
     type: "submit",
     ...HEAD,
@@ -28,7 +29,7 @@ export const DRAFT_REQUESTS: BinaryRequest[] = [
   },
   { type: "confirm", ...HEAD, mark },
   { type: "begin", ...HEAD, timeoutMs: 5_000, draft: { mark, reads, writes } },
-  { type: "begin", ...HEAD, timeoutMs: 5_000, locks: [{ bucket: "accounts", key, isExclusive: true }] },
+  { type: "begin", ...HEAD, timeoutMs: 5_000, locks },
 ];
 
 export const DRAFT_REPLIES: BinaryReply[] = [

@@ -22,6 +22,7 @@ import { Draft, type JobSender } from "./draft.ts";
 /** The next attempt begins at once and at the same node, which locks the contended keys first. */
 export const CONTENTION: ReadonlySet<ErrorCode> = new Set(["CONFLICT", "DEADLOCK"]);
 const RATE_PAUSE_MS = 50;
+const NO_LOCKS: InheritedLocks = [];
 const NOTHING_SENT: Outcome = { kind: "reply", reply: { type: "done", durability: "sync" } };
 const CONFLICT: Outcome = {
   kind: "reply",
@@ -41,7 +42,7 @@ export class AttemptLink {
   readonly #caller: RetryingCaller;
   readonly #deadline: CallDeadline;
   readonly #calls: readonly OpenCall[];
-  /** The locks with which it begins, because the last attempt has met a conflict as a draft. */
+  /** The locks that it takes first, because the last attempt has met a conflict as a draft. */
   readonly #locks: InheritedLocks | undefined;
   /** It runs calls until the attempt begins, and stays until the node has taken it over or committed it. */
   #draft: Draft | null;
@@ -66,7 +67,7 @@ export class AttemptLink {
     this.#isRouted = last !== null;
     const isDraft = channel.permits !== null && (last === null || (last.#wasOutrun && !last.isRepeated));
     this.#draft = isDraft ? new Draft() : null;
-    const isContended = !isDraft && last?.channel === channel && CONTENTION.has(last.failure!.code);
+    const isContended = last?.channel === channel && CONTENTION.has(last.failure!.code);
     this.#locks = isContended ? last.#draft?.locks(last.#isCommitting) : undefined;
   }
 
@@ -199,7 +200,17 @@ export class AttemptLink {
 
   #fetch({ mark, reads }: Draft, bucket: string, keys: readonly Uint8Array[]): Promise<Outcome> {
     const { transaction } = this;
-    return this.#transmit({ type: "fetch", deadlineMs: this.#timeoutMs, transaction, mark, reads, bucket, keys });
+    const locks = (mark === null ? this.#locks : undefined) ?? NO_LOCKS;
+    return this.#transmit({
+      type: "fetch",
+      deadlineMs: this.#timeoutMs,
+      transaction,
+      mark,
+      reads,
+      bucket,
+      keys,
+      locks,
+    });
   }
 
   /** Saves a request that the node would decline. A draft reads in one shard, at its leader. */
@@ -218,9 +229,11 @@ export class AttemptLink {
   #beginning(): BinaryRequest {
     const { transaction } = this;
     const draft = this.#draft?.isEmpty === false ? this.#draft.content(false) : undefined;
+    // A draft that was to take these locks as turns begins like any other.
+    const locks = this.#draft === null ? this.#locks : undefined;
     this.hasBegun = true;
     this.#isRouted = true;
-    return { type: "begin", deadlineMs: 0, transaction, timeoutMs: this.#timeoutMs, draft, locks: this.#locks };
+    return { type: "begin", deadlineMs: 0, transaction, timeoutMs: this.#timeoutMs, draft, locks };
   }
 
   /** Both requests go out together. The node refuses the second one unless it has accepted `begin`. */

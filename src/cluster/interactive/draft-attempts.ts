@@ -142,13 +142,14 @@ export class DraftAttempts implements Drafts {
   }
 
   /** The keys for which a fetch takes a turn; null if there are none. Only a user who may write a key delays others. */
-  #hotKeys(reads: DraftReads, { transaction, bucket, keys }: FetchRequest): Map<string, BucketKey> | null {
+  #hotKeys(reads: DraftReads, request: FetchRequest): Map<string, BucketKey> | null {
     const { turns } = this.#host.locksOf(reads.group);
     if (!turns.isAnyHot || this.#turns.size >= TRANSACTIONS_OF_CONNECTION_MAX) return null;
-    const turn = this.#turns.get(transaction);
+    const turn = this.#turns.get(request.transaction);
     if (turn !== undefined && (turn.turns !== turns || turn.waitsUntilMs !== Infinity)) return null;
     let wanted: Map<string, BucketKey> | null = null;
-    for (const key of keys) {
+    const read = request.keys.map((key) => ({ bucket: request.bucket, key }));
+    for (const { bucket, key } of [...read, ...request.locks]) {
       const name = lockName(reads.bucketOf(bucket, key)?.id ?? 0, key);
       if (!turns.isWanted(name, turn !== undefined) || !this.#client.mayLock(bucket, key)) continue;
       wanted ??= new Map();
@@ -272,5 +273,5 @@ function readCold(
 /** The bytes of a request are valid only until its handler returns. */
 function owned(request: FetchRequest): FetchRequest {
   const reads = request.reads.map((read) => ({ ...read, key: slabCopy(read.key) }));
-  return { ...request, reads, keys: request.keys.map((key) => slabCopy(key)) };
+  return { ...request, reads, locks: [], keys: request.keys.map((key) => slabCopy(key)) };
 }

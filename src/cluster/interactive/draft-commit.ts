@@ -60,7 +60,9 @@ export function commitDraft(host: DraftHost, commit: DraftCommit, done: Done<Res
   if (state === "changed" || state === "outrun") done(state === "changed" ? CHANGED : state);
   if (state !== "current") return state !== "unknown";
   const placed = placeWrites(host, reads, commit);
-  return placed !== null && propose(host, reads, commit, placed, done);
+  if (placed !== "outrun") return placed !== null && propose(host, reads, commit, placed, done);
+  done(placed);
+  return true;
 }
 
 /** A written key that has changed, or is changing, becomes hot. */
@@ -81,8 +83,15 @@ function checkReads(host: DraftHost, reads: DraftReads, { draft, turn }: DraftCo
   return outcome;
 }
 
-/** Null if a write is unusual, lies in another shard, or would overtake the holder of a lock. */
-function placeWrites(host: DraftHost, reads: DraftReads, { draft, turn }: DraftCommit): PlacedWrite[] | null {
+/**
+ * Null if a write is unusual, lies in another shard, or would overtake the holder of a lock. The draft is outrun if
+ * that holder is about to change what it has read.
+ */
+function placeWrites(
+  host: DraftHost,
+  reads: DraftReads,
+  { draft, turn }: DraftCommit,
+): PlacedWrite[] | "outrun" | null {
   const locks = host.locksOf(reads.group);
   const placed: PlacedWrite[] = [];
   for (const given of draft.writes) {
@@ -90,8 +99,10 @@ function placeWrites(host: DraftHost, reads: DraftReads, { draft, turn }: DraftC
     if (bucket === null || !takesDraftWrites(bucket)) return null;
     const read = findKey(draft.reads, given);
     if (locks.isHeldByOther(bucket.id, given.key, turn?.owner)) {
-      if (read !== undefined) locks.turns.heat(lockName(bucket.id, given.key));
-      return null;
+      if (read === undefined) return null;
+      const isContended = locks.isContended(bucket.id, given.key, turn?.owner);
+      locks.turns.heat(lockName(bucket.id, given.key));
+      return isContended ? "outrun" : null;
     }
     let write = given;
     if (given.type === CommandType.conditionalPut) {

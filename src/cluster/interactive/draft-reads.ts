@@ -12,6 +12,7 @@ import type { ShardGroup } from "../group/shard-group.ts";
 import { ABSENT, type KeyVersion, type LogEnd, type Unknown } from "../reads/log-end.ts";
 import type { Host } from "./host.ts";
 import type { Turn } from "./key-turns.ts";
+import { lockName } from "./lock-call-format.ts";
 
 /** A version that a key had in this epoch of the memtables. It still has it if no memtable has the key. */
 export type KnownVersion = Omit<KeyVersion, "isPending"> & { readonly arenaEpoch: number };
@@ -79,7 +80,7 @@ export class DraftReads {
 
   /** Whether a turn would probably have kept a read from changing. It holds off only other transactions. */
   wasOutrun({ bucketId, key }: DraftRead, turn: Turn | undefined): boolean {
-    return turn === undefined && this.logEnd.wasChangedByDraft(bucketId, key);
+    return turn?.keys.has(lockName(bucketId, key)) !== true && this.logEnd.wasChangedByDraft(bucketId, key);
   }
 
   /** The mark of all reads so far. */

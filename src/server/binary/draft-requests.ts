@@ -55,11 +55,11 @@ export class DraftRequests {
   /** An open transaction gives the errors of invalid keys, so such a fetch is declined. */
   fetch(begun: PendingRequest, request: FetchRequest): void {
     const { pending, limits } = this.#session;
-    const { transaction, bucket, keys, reads } = request;
+    const { transaction, bucket, keys, reads, locks } = request;
     const isValid =
       keys.length > 0 &&
       keys.every(({ length }) => length <= limits.keyBytesMax) &&
-      (this.#nameProblem(bucket) ?? this.keysProblem(reads)) === null;
+      (this.#nameProblem(bucket) ?? this.keysProblem(reads) ?? this.keysProblem(locks)) === null;
     if (!isValid) return pending.finish(begun, DECLINED);
     let isWaiting = true;
     begun.stop = () => isWaiting && this.attempts.endTurn(transaction);

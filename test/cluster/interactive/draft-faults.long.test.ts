@@ -226,6 +226,20 @@ describe("a hot key", () => {
     }),
   );
 
+  test("keeps its drafts if each of them needs two hot keys", () =>
+    play({}, async ({ db }) => {
+      using sent = sentRequests();
+      const writers = times(12, (i) =>
+        load(db, 1, async (tx) => {
+          for (const key of [i % 4, (i + 1 + (i % 3)) % 4]) await bucketOf(tx).increment(`k${key}`);
+        }),
+      );
+      await sleep(100);
+      const figures = await Promise.all(writers.map(({ stop }) => stop()));
+      expect(figures.filter(({ attemptsMax }) => attemptsMax > 2)).toEqual([]);
+      expect(sent.take()).not.toContain("begin");
+    }));
+
   test("lets a read-only function on other keys run once", () =>
     play({}, async ({ db }) => {
       const writers = load(db, 4);
