@@ -181,6 +181,8 @@ export class Program implements LinkOwner {
       return "has failed although only single connections broke";
     // On a stalled connection, a node counts all deadlines from the oldest unread bytes.
     if (error.message.startsWith("the deadline had passed")) return null;
+    // That also shortens the deadline of a request that the node still begins.
+    if (this.#run.stallsConnections && error.message.startsWith("the deadline has passed")) return null;
     // A session takes new writes for half of its lifetime, and they are not repeated after its end.
     const patienceMs = Math.min(options.timeoutMs ?? timeoutMs, sessionTtlMs / 2);
     return endMs - startMs < patienceMs - GRAIN_MS ? `was given up after ${Math.round(endMs - startMs)} ms` : null;

@@ -17,6 +17,7 @@ import { SimulatedRuntime } from "./simulated-runtime.ts";
 const PHASE_MS = { rough: 7_000, recovery: 3_000, mild: 2_500 };
 const CLIENT_PORT = 9001;
 const POLL_MS = 100;
+const FEW_REQUESTS = 8;
 /** After the faults, work that has not ended within this time hangs. */
 export const END_MS_MAX = 30_000;
 
@@ -54,7 +55,7 @@ export class Run implements Disposable {
 
   constructor(seed: number, listener: ((line: string) => void) | null) {
     this.random = new Random(~seed);
-    this.#requestsInflightMax = seed % 2 === 0 ? 8 : 1_024;
+    this.#requestsInflightMax = seed % 2 === 0 ? FEW_REQUESTS : 1_024;
     const shardCount = [2, 2, 1][seed % 3];
     this.shardCount = shardCount;
     this.cluster = new SimulatedCluster(NODE_NAMES.length, { seed, shardCount, sizeFactor: 16 });
@@ -70,6 +71,11 @@ export class Run implements Disposable {
 
   get nowMs(): number {
     return this.cluster.scheduler.nowMs;
+  }
+
+  /** Whether a node may stop reading a connection, because it has too many open requests. */
+  get stallsConnections(): boolean {
+    return this.#requestsInflightMax === FEW_REQUESTS;
   }
 
   /** Resolves at the first violation. */
