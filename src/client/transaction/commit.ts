@@ -14,6 +14,7 @@ import { nodeLost } from "./attempt-link.ts";
 
 /** At the timeout, the node withdraws a commit that still waits for a lock. The client waits so long to hear that. */
 const WITHDRAWAL_MS = 1_000;
+const INTERRUPTED = "the commit was interrupted; nothing was done";
 
 /** Returns null if the attempt is committed. After an error nothing was done, unless its `retry` is "unknown". */
 export async function commit(
@@ -78,9 +79,11 @@ async function settle(
     if (value) return null;
     // By now the cluster may have forgotten the outcome.
     if (performance.now() > session.endsAt) return doubt;
-    return new UnavailableError("the commit was interrupted; nothing was done", "safe", doubt);
+    return new UnavailableError(INTERRUPTED, "safe", doubt);
   } catch (cause) {
     if (!(cause instanceof EnvelopeError)) throw cause;
+    // Only the commit has values, so this is its stored outcome. The next attempt checks the reads behind the refusal.
+    if (cause.code === "SCHEMA_VIOLATION") return new UnavailableError(INTERRUPTED, "safe", doubt);
     const message = "the answer to the commit was lost, and no node could tell its outcome; all or nothing was done";
     return new UnknownOutcomeError(message, "unknown", cause);
   }
