@@ -183,6 +183,8 @@ export class Program implements LinkOwner {
     if (error.message.startsWith("the deadline had passed")) return null;
     // That also shortens the deadline of a request that the node still begins.
     if (this.#run.stallsConnections && error.message.startsWith("the deadline has passed")) return null;
+    // A write in doubt cannot be repeated after a move, because the new shard lacks its first result.
+    if (error.code === "SESSION_GONE" && error.message.startsWith("the bucket has moved")) return null;
     // A session takes new writes for half of its lifetime, and they are not repeated after its end.
     const patienceMs = Math.min(options.timeoutMs ?? timeoutMs, sessionTtlMs / 2);
     return endMs - startMs < patienceMs - GRAIN_MS ? `was given up after ${Math.round(endMs - startMs)} ms` : null;
