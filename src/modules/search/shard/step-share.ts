@@ -4,8 +4,11 @@
  */
 import { othersWait } from "../../../shard/store/step-timer.ts";
 
-/** Multiples of the usual visits: while requests wait, between other work, and in an idle shard. */
-const [SHARE_MIN, BUSY_SHARE_MAX, IDLE_SHARE_MAX] = [1 / 8, 1, 2];
+/**
+ * Multiples of the usual visits: while requests wait, between other work, and in an idle shard. Only a plain index gets
+ * more than the usual, because its rows take half the time of others.
+ */
+const [SHARE_MIN, BUSY_SHARE_MAX, IDLE_SHARE_MAX] = [1 / 8, 2, 4];
 const GROWTH = 1.15;
 
 export class StepShare {
