@@ -5,6 +5,7 @@ import { connect } from "../../../../src/client.ts";
 import { Values } from "../../../../src/client/values.ts";
 import { PageBuffer } from "../../../../src/core/bytes/page-buffer.ts";
 import { ShardIndexes } from "../../../../src/modules/search/shard/shard-indexes.ts";
+import { StoreRows } from "../../../../src/modules/search/shard/store-rows.ts";
 import { Exchange } from "../../../../src/server/http/exchange.ts";
 import { TurnShares } from "../../../../src/server/port/turn-shares.ts";
 import { setWaitingCheck } from "../../../../src/shard/store/step-timer.ts";
@@ -171,6 +172,8 @@ longTest("the later steps of a query yield to waiting requests, and give the sam
 
 longTest("a count that believes entries passes 512 of them before it yields", async () => {
   await using db = await shop(4096);
+  // With stretches, the second count would leave out the entries that the first one has passed.
+  using _stretches = spyOn(StoreRows.prototype, "withStretches").mockReturnThis();
   setWaitingCheck(() => true);
   const query = () => db.remote.find({ where: { user: { gte: 0 } } });
   for (const work of [() => query().count(), async () => 2 * (await query().countBy("user")).get(1)]) {
