@@ -27,11 +27,11 @@ interface Side {
 
 const TIMEOUT_MS = 60_000;
 const LOADS: Readonly<Record<LoadName, Pick<Row, "work" | "goal">>> = {
-  signup: { work: "a unique user and a job", goal: 2 },
-  order: { work: "stock, an order and a job", goal: 2 },
-  bank: { work: "deposits on ten hot keys", goal: 1 },
-  sale: { work: "orders of one product", goal: 1 },
-  transfer: { work: "two of 10,000 accounts", goal: 1 },
+  signup: { work: "a unique user and a job", goal: 3 },
+  order: { work: "stock, an order and a job", goal: 3 },
+  bank: { work: "deposits on ten hot keys", goal: 3 },
+  sale: { work: "orders of one product", goal: 6 },
+  transfer: { work: "two of 10,000 accounts", goal: 3 },
   page: { work: "20 orders by an index", goal: 1 },
 };
 

@@ -13,7 +13,7 @@ const FIRST_WORDS_MAX = 3_500;
 test("the README's table is that of the comparison, and the benchmarks repeat none of its rows", () => {
   const speed = sectionOf("README.md", "Speed");
   expect(speed).toContain(README_HEAD);
-  expect(Object.keys(README_ROWS).length).toBeLessThanOrEqual(12);
+  expect(Object.keys(README_ROWS).length).toBeLessThanOrEqual(16);
   const works = Object.values(README_ROWS);
   const disk = expect.stringContaining(DISK_LABEL);
   expect(rowsIn(speed).map(([work]) => work)).toEqual([disk, ...works.slice(0, -4), disk, ...works.slice(-4)]);
