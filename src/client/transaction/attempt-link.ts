@@ -3,6 +3,7 @@
  * and if its node takes one. For a call that the draft cannot run, it *begins* at the node as an open transaction,
  * which takes the draft over. A first attempt chooses its node by its first key.
  */
+import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { EnvelopeError, ErrorCode } from "../../core/errors.ts";
 import { CHANGED_MESSAGE, TRANSACTION_MS_MAX } from "../../wire/binary-format.ts";
@@ -141,6 +142,7 @@ export class AttemptLink {
   /** Only the outcome of this request may be unknown. */
   commit(once: Once | null): Promise<Outcome> {
     const { draft, transaction } = this;
+    assert(this.failure === null, "an attempt that has failed does not commit");
     this.#isCommitting = true;
     if (draft === null) {
       const commit = { type: "commit", deadlineMs: 0, transaction, once } as const;

@@ -14,7 +14,6 @@ import { nodeLost } from "./attempt-link.ts";
 
 /** At the timeout, the node withdraws a commit that still waits for a lock. The client waits so long to hear that. */
 const WITHDRAWAL_MS = 1_000;
-const INTERRUPTED = "the commit was interrupted; nothing was done";
 
 /** Returns null if the attempt is committed. After an error nothing was done, unless its `retry` is "unknown". */
 export async function commit(
@@ -45,8 +44,9 @@ async function send(
   if (deadline.over !== null) return deadlineError(deadline, false, null);
   // The timer may be late, and a node knows nothing of the time of a draft.
   if (deadline.remainingMs === 1) return new AbortedError("the transaction ran out of time; nothing was done");
-  // The write may have come during the wait for a session.
-  if (attempt.lateWrite !== null) return attempt.lateWrite;
+  // Either may have come during the wait for a session.
+  const failure = attempt.lateWrite ?? attempt.link.failure;
+  if (failure !== null) return failure;
   const sent = attempt.link.commit(claim?.once ?? null);
   const outcome = (await deadline.race(sent)) ?? (await lateOutcome(sent, deadline));
   if (outcome instanceof EnvelopeError) return outcome;
@@ -79,11 +79,9 @@ async function settle(
     if (value) return null;
     // By now the cluster may have forgotten the outcome.
     if (performance.now() > session.endsAt) return doubt;
-    return new UnavailableError(INTERRUPTED, "safe", doubt);
+    return new UnavailableError("the commit was interrupted; nothing was done", "safe", doubt);
   } catch (cause) {
     if (!(cause instanceof EnvelopeError)) throw cause;
-    // Only the commit has values, so this is its stored outcome. The next attempt checks the reads behind the refusal.
-    if (cause.code === "SCHEMA_VIOLATION") return new UnavailableError(INTERRUPTED, "safe", doubt);
     const message = "the answer to the commit was lost, and no node could tell its outcome; all or nothing was done";
     return new UnknownOutcomeError(message, "unknown", cause);
   }

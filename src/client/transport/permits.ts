@@ -1,7 +1,7 @@
 /**
  * The keys that the drafts of transactions may write without asking the node of one channel. A write with a permit
- * cannot be refused for a right, a name or the kind of its bucket, so no error comes later than in an open transaction.
- * The node checks all of that again at the commit.
+ * cannot be refused for a right, a name or the kind of its bucket, unless these change meanwhile. The node checks all
+ * of that again at the commit.
  */
 const BUCKETS_MAX = 4_096;
 const PREFIXES_MAX = 64;

@@ -132,6 +132,12 @@ export class DraftAttempts implements Drafts {
     };
   }
 
+  endReads(number: number): void {
+    const turn = this.#turns.get(number);
+    for (const name of turn?.keys.keys() ?? []) turn!.turns.noteRead(name);
+    this.endTurn(number);
+  }
+
   endTurn(number: number): void {
     const turn = this.#turns.size === 0 ? undefined : this.#turns.get(number);
     turn?.turns.end(turn);

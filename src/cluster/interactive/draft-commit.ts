@@ -151,8 +151,10 @@ function propose(
     return true;
   }
   foreseen = foresee(host, reads, placed, index);
-  if (turn !== undefined)
-    for (const [name, key] of turn.keys) if (findKey(draft.writes, key) !== undefined) turn.turns.noteCommit(name);
+  for (const [name, key] of turn?.keys ?? []) {
+    if (findKey(draft.writes, key) === undefined) turn!.turns.noteRead(name);
+    else turn!.turns.noteCommit(name);
+  }
   return true;
 }
 

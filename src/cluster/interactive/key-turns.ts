@@ -3,7 +3,7 @@
  * A draft that reads it first takes its lock in the table of all transactions, and frees the lock when its commit is
  * proposed. So many commits of one key share a sync. Turns only avoid conflicts, and a read may always do without.
  *
- * A key stays hot only while its holders commit. Otherwise all turns on it end together, held or awaited. So clients
+ * A key stays hot only while its holders write it. Otherwise all turns on it end together, held or awaited. So clients
  * that stall, die or only read delay the others once, however many they are. Main thread only.
  */
 import type { Clock } from "../../env/clock.ts";
@@ -104,6 +104,11 @@ export class KeyTurns {
     if (heat !== undefined) heat.hasCommitted = true;
   }
 
+  /** A holder has only read the key. Readers would just wait for each other, so the key cools. */
+  noteRead(name: string): void {
+    if (this.#hot.delete(name)) this.#endNeedless();
+  }
+
   end(turn: Turn): void {
     if (this.forget(turn.owner.id)) this.#table.release(turn.owner.id);
   }
@@ -131,9 +136,14 @@ export class KeyTurns {
       heat.hasCommitted = false;
       if (heat.stallCount === STALLS_MAX || (!isLocked && nowMs - heat.contendedMs > HOT_MS)) this.#hot.delete(name);
     }
-    // The youngest go first, so that the table grants no lock to a turn that is about to end.
+    this.#endNeedless();
+    if (this.#hot.size > 0) this.#sweepLater();
+  }
+
+  /** The youngest go first, so that the table grants no lock to a turn that is about to end. */
+  #endNeedless(): void {
+    const nowMs = this.#clock.monotonicMs();
     for (const turn of [...this.#turns.values()].reverse())
       if (nowMs > turn.waitsUntilMs || turn.keys.keys().some((name) => !this.#hot.has(name))) this.end(turn);
-    if (this.#hot.size > 0) this.#sweepLater();
   }
 }

@@ -21,6 +21,21 @@ const LONG_AGO_MS = 1;
 
 const UNMET = errorResult("CONFLICT", "the condition does not hold; nothing was done");
 
+/**
+ * An expiry is judged once, when its operation arrives. So an attempt still reads its own value if the time passes
+ * later.
+ */
+export function withPastExpiry(
+  { coordinator }: Host,
+  bucket: string,
+  operation: TransactionOperation,
+): TransactionOperation {
+  if (operation.kind === "read" || operation.expiryMs === 0) return operation;
+  const ref = coordinator.buckets.ref(bucket);
+  const isPast = operation.expiryMs <= coordinator.keysOf(ref).timeOf(ref, rangeOf(operation.key));
+  return isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation;
+}
+
 export class WriteSet {
   readonly #host: Host;
   readonly #account: MemoryAccount;
@@ -37,7 +52,7 @@ export class WriteSet {
     this.#host = host;
     const surroundings = earlySurroundingsOf(host.node);
     this.keepsPagesTogether = surroundings.keepsPagesTogether;
-    // The shards judge the expiry of stored keys, and `#run` that of new ones.
+    // The shards judge the expiry of stored keys, and `withPastExpiry` that of new ones.
     this.overlay = new Overlay(
       LONG_AGO_MS,
       host.node.commonValueBytesMax,
@@ -118,18 +133,8 @@ export class WriteSet {
   }
 
   *#run(bucket: string, operation: TransactionOperation, onWrite: (key: BucketKey) => void): Waiting<Result> {
-    const { coordinator } = this.#host;
-    if (operation.kind === "read")
-      return yield* executeWithPages({ ...this.#host, account: this.#account }, this.overlay, bucket, operation);
-    const { expiryMs, key } = operation;
-    const ref = coordinator.buckets.ref(bucket);
-    const isPast = expiryMs !== 0 && expiryMs <= coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
-    const result = yield* executeWithPages(
-      { ...this.#host, account: this.#account },
-      this.overlay,
-      bucket,
-      isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation,
-    );
+    const result = yield* executeWithPages({ ...this.#host, account: this.#account }, this.overlay, bucket, operation);
+    if (operation.kind === "read") return result;
     for (const one of keysOf(bucket, operation)) if (this.overlay.hasWritten(one.bucket, one.key)) onWrite(one);
     this.#checkSize();
     return result;

@@ -1,6 +1,7 @@
 /** Drafts on simulated nodes: what may leave a transaction that has read a pending version, and turns on hot keys. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import type { Database, Transaction } from "../../../src/client/database.ts";
+import { AttemptLink } from "../../../src/client/transaction/attempt-link.ts";
 import { SimulatedClients } from "../../costs/simulated-clients.ts";
 import { SteadyCluster } from "../../costs/steady-cluster.ts";
 import type { SetUp } from "../../server/resp/set-ups.ts";
@@ -99,6 +100,40 @@ test("an earlier read that only matches a pending version makes the attempt wait
     await reader;
     expect(performance.now() - startMs).toBeGreaterThan(100);
     await remover;
+  }));
+
+test.each([
+  ["SCHEMA_VIOLATION", { bad: 1 }],
+  ["DUPLICATE", { name: "ann" }],
+])("a commit whose refusal is lost is repeated, and fails with %s", (code, value) =>
+  play({ schema: '{"properties":{"bad":false}}' }, async ({ db }) => {
+    await db.buckets.create("users", { placement: "single" });
+    await db.bucket("users").indexes.create("byName", { fields: { name: "string" }, unique: true });
+    await db.bucket("users").put("first", { name: "ann" });
+    const { commit } = AttemptLink.prototype;
+    using _ = spyOn(AttemptLink.prototype, "commit").mockImplementationOnce(async function (once) {
+      await commit.call(this, once);
+      return { kind: "lost", reason: "the reply is lost", wasSent: true };
+    });
+    const refused = db.transaction((tx) => tx.bucket(code === "DUPLICATE" ? "users" : "b").put("second", value));
+    expect(await refused.catch((error) => error.code)).toBe(code);
+  }),
+);
+
+test("an attempt that continues at the node still reads its own value after its time to live", () =>
+  play({}, async ({ cluster, db, leader }) => {
+    const seen = await db.transaction(async (tx) => {
+      const bucket = bucketOf(tx);
+      for (const key of ["x", "y"]) await bucket.get(key);
+      await bucket.put("short", 5, { ttlMs: 50 });
+      await sleep(70);
+      // The leader needs a while to confirm the reads.
+      for (const other of Object.keys(cluster.nodes)) cluster.wire.block(leader, other);
+      setTimeout(() => cluster.wire.healAll(), 10);
+      return [await bucket.get("short"), await bucket.has("short"), await bucket.get("short")];
+    });
+    expect(seen).toEqual([5, true, 5]);
+    expect(await db.bucket("b").has("short")).toBe(false);
   }));
 
 describe("a hot key", () => {
@@ -239,6 +274,23 @@ describe("a hot key", () => {
       expect(figures.filter(({ attemptsMax }) => attemptsMax > 2)).toEqual([]);
       expect(sent.take()).not.toContain("begin");
     }));
+
+  test.each(["get", "put"])("lets its readers run together once a holder has only read it, before a %s", (call) =>
+    play({}, async ({ db }) => {
+      let nextKey = 0;
+      const readers = load(db, 16, async (tx) => {
+        await bucketOf(tx).get("k");
+        await sleep(10);
+        const own = `own${nextKey++}`;
+        await bucketOf(tx).get(own);
+        if (call === "put") await bucketOf(tx).put(own, 1);
+      });
+      await sleep(5);
+      await db.transaction((tx) => bucketOf(tx).increment("k"));
+      await sleep(100);
+      expect((await readers.stop()).worstMs).toBeLessThan(50);
+    }),
+  );
 
   test("lets a read-only function on other keys run once", () =>
     play({}, async ({ db }) => {

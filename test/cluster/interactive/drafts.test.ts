@@ -1,5 +1,7 @@
 /** An attempt that keeps its state in the client has the results, errors and limits of an open transaction. */
 import { expect, spyOn, test } from "bun:test";
+import { OpenCalls } from "../../../src/client/transport/open-calls.ts";
+import { Sessions } from "../../../src/client/transport/sessions.ts";
 import { connect, type Database, type Transaction } from "../../../src/client.ts";
 import { Feature } from "../../../src/cluster/api/features.ts";
 import { Random } from "../../../src/core/random.ts";
@@ -149,6 +151,25 @@ test("a time to live and a delay count from the call", async () => {
   expect(await db.bucket("a").getMany(["short", "long"])).toEqual([undefined, 1]);
   expect(await db.bucket("a").ttl("long")).toBeLessThanOrEqual(HOUR_MS);
   expect(await db.queue("mail").counts()).toMatchObject({ waiting: 1, delayed: 0 });
+});
+
+test("an attempt that is given up while it waits for a session does not commit its writes without its jobs", async () => {
+  await using node = await served();
+  const db = await node.login();
+  const { acquire } = Sessions.prototype;
+  using abandons = spyOn(OpenCalls.prototype, "onAbandoned");
+  using _ = spyOn(Sessions.prototype, "claim").mockReturnValueOnce(null);
+  using __ = spyOn(Sessions.prototype, "acquire").mockImplementationOnce(function (deadline) {
+    abandons.mock.lastCall[0]();
+    return acquire.call(this, deadline);
+  });
+  const attempts = await db.transaction(async (tx) => {
+    await tx.bucket("a").increment("orders");
+    await tx.queue("mail").add("x");
+    return tx.attempt;
+  });
+  expect([attempts, await db.bucket("a").get("orders")]).toEqual([2, 1]);
+  expect(await db.queue("mail").counts()).toMatchObject({ waiting: 1 });
 });
 
 /** The codes of the call and of its transaction, whose function catches the error. */
