@@ -118,6 +118,13 @@ export const EXCEPTIONS: readonly Exception[] = [
   },
   {
     rule: "crowds",
+    loads: ["sign-up with a guard key"],
+    setUps: ["plain"],
+    cost: { waits: 14 },
+    reason: "Without a login the node shares its turns among the three buckets, so a crowd's requests take many turns.",
+  },
+  {
+    rule: "crowds",
     loads: ["transaction on one key"],
     setUps: ["four shards"],
     cost: { waits: 1_000 },

@@ -347,6 +347,8 @@ export const LOADS: Record<string, Load> = {
   "sign-up with a query": checkedSignUp((tx, _, phone) => tx.bucket(BUCKET).find({ where: { phone } }).count()),
   order: {
     isHeavy: true,
+    // A single round mostly measures the permits, for which a connection asks once in each further bucket.
+    crowdRounds: 2,
     buckets: ["orders"],
     before: QUEUES,
     call: (db, { key, client }, attempted) =>
