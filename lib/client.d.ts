@@ -531,6 +531,8 @@ interface FindOptions<T, K = string> extends FilterOptions<T, K> {
 interface FoundPage<Found> extends Page<Found> {
     /** The index that was used; null if the keys were scanned. */
     readonly index: string | null;
+    /** The values that were read for this page. Far more than its entries show that an index is missing. */
+    readonly examined: number;
 }
 /** Await it for one page, iterate over it for all entries, or count them. It sends nothing before that. */
 interface Query<Found, Path = string> extends Promise<FoundPage<Found>>, AsyncIterable<Found> {

@@ -2544,7 +2544,7 @@ class BinaryFrameReader {
     this.#isHeld = true;
   }
 }
-var BINARY_MAGIC, BINARY_VERSION_MIN = 1, BINARY_VERSION_MAX = 1, BINARY_HEADER_BYTES = 16, GREETING_FRAME_BYTES_MAX, COMPRESSED_BODY_BYTES_MIN = 1024, EXPANSION_MAX = 100, NO_REQUEST = 0, SCANS_OF_CONNECTION_MAX = 16, TRANSACTIONS_OF_CONNECTION_MAX = 256, STEP_OPERATIONS_MAX = 1024, TRANSACTION_LOCKS_MAX = 1e4, TRANSACTION_MS_MAX = 600000, LENGTH_AND_CRC_BYTES = 8, FLAG_COMPRESSED = 1, STARVED_BY_WRITES = "plain writes keep changing what it has queried or scanned, and do not wait for it; make them in transactions with the same query";
+var BINARY_MAGIC, BINARY_VERSION_MIN = 1, BINARY_VERSION_MAX = 1, BINARY_HEADER_BYTES = 16, GREETING_FRAME_BYTES_MAX, COMPRESSED_BODY_BYTES_MIN = 1024, EXPANSION_MAX = 100, NO_REQUEST = 0, SCANS_OF_CONNECTION_MAX = 16, TRANSACTIONS_OF_CONNECTION_MAX = 256, STEP_OPERATIONS_MAX = 1024, TRANSACTION_LOCKS_MAX = 1e4, TRANSACTION_MS_MAX = 600000, LENGTH_AND_CRC_BYTES = 8, FLAG_COMPRESSED = 1, STARVED_BY_WRITES = "plain writes keep changing what it has queried or scanned, and do not wait for it; make them in transactions with the same query", CHANGED_MESSAGE = "something that the transaction has read was changed; nothing was done";
 var init_binary_format = __esm(() => {
   init_bytes();
   init_errors();
@@ -2701,7 +2701,7 @@ class PackReader {
   #bytes = EMPTY_BYTES;
   #view = null;
   #offset = 0;
-  #lastName = "";
+  #names = new Array(NAMES_KEPT).fill("");
   over(bytes) {
     this.#bytes = bytes;
     this.#view = null;
@@ -2795,13 +2795,18 @@ class PackReader {
     return asciiText(bytes) ?? this.#decoded(bytes);
   }
   name(bytesMax) {
-    const { length } = this.#lastName;
-    const isAsLong = length < Math.min(NIL - FIXSTR, bytesMax) && this.#bytes[this.#offset] === FIXSTR + length;
-    if (isAsLong && isAsciiAt(this.#lastName, this.#bytes, this.#offset + 1))
+    const names = this.#names;
+    const length = this.#bytes[this.#offset] - FIXSTR;
+    for (let i = 0;i < NAMES_KEPT && length < Math.min(NIL - FIXSTR, bytesMax); i++) {
+      const name = names[i];
+      if (name.length !== length || !isAsciiAt(name, this.#bytes, this.#offset + 1))
+        continue;
       this.#offset += 1 + length;
-    else
-      this.#lastName = this.text(bytesMax);
-    return this.#lastName;
+      return name;
+    }
+    names.unshift(this.text(bytesMax));
+    names.pop();
+    return names[0];
   }
   array(countMax) {
     const head = this.#head();
@@ -2927,7 +2932,7 @@ class PackReader {
     }
   }
 }
-var NIL = 192, FALSE = 194, TRUE = 195, BIN8 = 196, EXT8 = 199, EXT32 = 201, FLOAT32 = 202, FLOAT64 = 203, UINT8 = 204, UINT64 = 207, INT8 = 208, INT64 = 211, FIXEXT1 = 212, FIXEXT16 = 216, STR8 = 217, STR32 = 219, ARRAY16 = 220, ARRAY32 = 221, MAP16 = 222, FIXARRAY = 144, FIXSTR = 160, TWO_322 = 4294967296, U64_LIMIT, I64_LIMIT, SKIP_DEPTH_MAX = 16, WIDE_SAFE_MIN, WIDE_SAFE_MAX, SHORT_ASCII, ENCODER3, DECODER4;
+var NIL = 192, FALSE = 194, TRUE = 195, BIN8 = 196, EXT8 = 199, EXT32 = 201, FLOAT32 = 202, FLOAT64 = 203, UINT8 = 204, UINT64 = 207, INT8 = 208, INT64 = 211, FIXEXT1 = 212, FIXEXT16 = 216, STR8 = 217, STR32 = 219, ARRAY16 = 220, ARRAY32 = 221, MAP16 = 222, FIXARRAY = 144, FIXSTR = 160, TWO_322 = 4294967296, U64_LIMIT, I64_LIMIT, SKIP_DEPTH_MAX = 16, WIDE_SAFE_MIN, WIDE_SAFE_MAX, SHORT_ASCII, ENCODER3, DECODER4, NAMES_KEPT = 8;
 var init_message_pack = __esm(() => {
   init_bytes();
   init_errors();
@@ -2985,26 +2990,26 @@ function listOf(field, ownMax) {
   };
 }
 function struct(fields, type) {
-  const entries = Object.entries(fields);
-  const requiredCount = entries.filter(([, field]) => field.isOptional !== true).length;
+  const names = Object.keys(fields);
+  const packed = Object.values(fields);
+  const requiredCount = packed.filter((field) => field.isOptional !== true).length;
   return {
     write(into, given) {
       const value = given;
-      let count = entries.length;
-      while (count > requiredCount && value[entries[count - 1][0]] === undefined)
+      let count = names.length;
+      while (count > requiredCount && value[names[count - 1]] === undefined)
         count--;
       packArray(into, count);
-      for (const [name, field] of entries)
-        if (count-- > 0)
-          field.write(into, value[name]);
+      for (let at = 0;at < count; at++)
+        packed[at].write(into, value[names[at]]);
     },
     read(from, itemsMax) {
       let left = requiredCount + openFields(from, requiredCount);
       const value = type === undefined ? {} : { type };
-      for (const [name, field] of entries) {
-        const item = left-- > 0 ? field.read(from, itemsMax) : undefined;
+      for (let at = 0;at < names.length; at++) {
+        const item = left-- > 0 ? packed[at].read(from, itemsMax) : undefined;
         if (item !== undefined)
-          value[name] = item;
+          value[names[at]] = item;
       }
       closeFields(from, left);
       return value;
@@ -3309,30 +3314,231 @@ var init_binary_operation_format = __esm(() => {
   PRESENT = { kind: "present" };
 });
 
+// src/wire/draft-format.ts
+function fields(fieldCount, { write, read }) {
+  return {
+    write(into, value) {
+      packArray(into, fieldCount);
+      write(into, value);
+    },
+    read(from) {
+      const extra = openFields(from, fieldCount);
+      const value = read(from);
+      closeFields(from, extra);
+      return value;
+    }
+  };
+}
+var DRAFT_READS_MAX = 16, DRAFT_WRITES_MAX = 64, DRAFT_BYTES_MAX, Ttl, DRAFT_TTL_MS_MAX, NAME_BYTES_MAX2 = 1024, MARK, ANY_MARK, READ2, VERSION, WRITE, JOB, bucket, inheritedLocks, READS, KEYS, VERSIONS, WRITES, JOBS, draft, FETCH, FETCHED, SUBMIT, DRAFT_REQUESTS, DRAFT_REPLIES;
+var init_draft_format = __esm(() => {
+  init_binary_operation_format();
+  init_message_pack();
+  init_pack_fields();
+  DRAFT_BYTES_MAX = 256 * 1024;
+  Ttl = { none: 0, kept: -1, passed: -2 };
+  DRAFT_TTL_MS_MAX = 2 ** 50;
+  MARK = fields(5, {
+    write(into, { shard, term, epoch, arenaEpoch, isPending }) {
+      packInteger2(into, shard);
+      packInteger2(into, term);
+      packInteger2(into, epoch);
+      packInteger2(into, arenaEpoch);
+      packBoolean(into, isPending);
+    },
+    read: (from) => ({
+      shard: from.count(U32_MAX),
+      term: from.count(),
+      epoch: from.count(),
+      arenaEpoch: from.count(),
+      isPending: from.boolean()
+    })
+  });
+  ANY_MARK = orNil(MARK);
+  READ2 = fields(6, {
+    write(into, { bucket, bucketId, key, high, low, expiryMs }) {
+      packText(into, bucket);
+      packInteger2(into, bucketId);
+      packBytes(into, key);
+      packInteger2(into, high);
+      packInteger2(into, low);
+      packInteger2(into, expiryMs);
+    },
+    read: (from) => ({
+      bucket: from.name(NAME_BYTES_MAX2),
+      bucketId: from.count(U32_MAX),
+      key: from.bytes(),
+      high: from.count(U32_MAX),
+      low: from.count(U32_MAX),
+      expiryMs: from.count()
+    })
+  });
+  VERSION = fields(4, {
+    write(into, { high, low, expiryMs, value }) {
+      packInteger2(into, high);
+      packInteger2(into, low);
+      packInteger2(into, expiryMs);
+      packBytes(into, value);
+    },
+    read: (from) => ({
+      high: from.count(U32_MAX),
+      low: from.count(U32_MAX),
+      expiryMs: from.count(),
+      value: from.bytes()
+    })
+  });
+  WRITE = fields(4, {
+    write(into, { bucket, key, value, ttlMs }) {
+      packText(into, bucket);
+      packBytes(into, key);
+      if (value === null)
+        packNil(into);
+      else
+        packBytes(into, value);
+      packInteger2(into, ttlMs);
+    },
+    read(from) {
+      const bucket = from.name(NAME_BYTES_MAX2);
+      const key = from.bytes();
+      const value = from.nil() ? null : from.bytes();
+      const ttlMs = from.integer();
+      if (ttlMs < Ttl.passed || ttlMs > DRAFT_TTL_MS_MAX)
+        throw from.invalid(`a time to live of ${ttlMs} ms`);
+      return { bucket, key, value, ttlMs };
+    }
+  });
+  JOB = fields(8, {
+    write(into, { bucket, queue, attempts, id, atMs, delayMs, order, value }) {
+      packText(into, bucket);
+      packBytes(into, queue);
+      packInteger2(into, attempts);
+      packBytes(into, id);
+      if (atMs === null)
+        packNil(into);
+      else
+        packInteger2(into, atMs);
+      packInteger2(into, delayMs);
+      packInteger2(into, order);
+      packBytes(into, value);
+    },
+    read: (from) => ({
+      bucket: from.name(NAME_BYTES_MAX2),
+      queue: from.bytes(),
+      attempts: from.count(U32_MAX),
+      id: from.bytes(),
+      atMs: from.nil() ? null : from.count(),
+      delayMs: from.count(),
+      order: from.count(),
+      value: from.bytes()
+    })
+  });
+  bucket = text3(NAME_BYTES_MAX2);
+  inheritedLocks = listOf(struct({ bucket, key: bytes2, isExclusive: bool }), DRAFT_READS_MAX + DRAFT_WRITES_MAX);
+  READS = listOf(READ2, DRAFT_READS_MAX);
+  KEYS = listOf(bytes2, DRAFT_READS_MAX);
+  VERSIONS = listOf(VERSION, DRAFT_READS_MAX);
+  WRITES = listOf(WRITE, DRAFT_WRITES_MAX);
+  JOBS = listOf(JOB, DRAFT_WRITES_MAX);
+  draft = fields(3, {
+    write(into, { mark, reads, writes }) {
+      ANY_MARK.write(into, mark);
+      READS.write(into, reads);
+      WRITES.write(into, writes);
+    },
+    read: (from) => ({ mark: ANY_MARK.read(from), reads: READS.read(from), writes: WRITES.read(from) })
+  });
+  FETCH = fields(7, {
+    write(into, { deadlineMs, transaction, mark, reads, bucket, keys, locks }) {
+      packInteger2(into, deadlineMs);
+      packInteger2(into, transaction);
+      ANY_MARK.write(into, mark);
+      READS.write(into, reads);
+      packText(into, bucket);
+      KEYS.write(into, keys);
+      inheritedLocks.write(into, locks);
+    },
+    read: (from) => ({
+      type: "fetch",
+      deadlineMs: from.count(),
+      transaction: from.count(),
+      mark: ANY_MARK.read(from),
+      reads: READS.read(from),
+      bucket: from.name(NAME_BYTES_MAX2),
+      keys: KEYS.read(from),
+      locks: inheritedLocks.read(from)
+    })
+  });
+  FETCHED = fields(4, {
+    write(into, { mark, mustConfirm, bucketId, versions }) {
+      MARK.write(into, mark);
+      packBoolean(into, mustConfirm);
+      packInteger2(into, bucketId);
+      VERSIONS.write(into, versions);
+    },
+    read: (from) => ({
+      type: "fetched",
+      mark: MARK.read(from),
+      mustConfirm: from.boolean(),
+      bucketId: from.count(U32_MAX),
+      versions: VERSIONS.read(from)
+    })
+  });
+  SUBMIT = fields(6, {
+    write(into, request) {
+      packInteger2(into, request.deadlineMs);
+      packInteger2(into, request.transaction);
+      packInteger2(into, request.timeoutMs);
+      encodeOnce(into, request.once);
+      draft.write(into, request.draft);
+      JOBS.write(into, request.jobs);
+    },
+    read: (from) => ({
+      type: "submit",
+      deadlineMs: from.count(),
+      transaction: from.count(),
+      timeoutMs: from.count(),
+      once: decodeOnce(from),
+      draft: draft.read(from),
+      jobs: JOBS.read(from)
+    })
+  });
+  DRAFT_REQUESTS = {
+    permit: [101, { deadlineMs: count, bucket, key: bytes2 }],
+    fetch: [102, FETCH],
+    submit: [103, SUBMIT],
+    confirm: [104, { deadlineMs: count, transaction: count, mark: MARK }]
+  };
+  DRAFT_REPLIES = {
+    declined: [190, {}],
+    permitted: [191, { prefixBytes: count32 }],
+    fetched: [192, FETCHED],
+    outrun: [193, {}]
+  };
+});
+
 // src/wire/find-request-format.ts
 function packVector(vector) {
   return new Uint8Array(new Float32Array(vector).buffer);
 }
-var deadlineMs, name, bucket, OPTIONS2, FIND_REQUESTS;
+var deadlineMs, name, bucket2, OPTIONS2, FIND_REQUESTS;
 var init_find_request_format = __esm(() => {
   init_errors();
   init_pack_fields();
   deadlineMs = count;
   name = text3(1024);
-  bucket = name;
+  bucket2 = name;
   OPTIONS2 = { options: text3(U32_MAX), prefixes: listOf(bytes2, FIELDS_MAX) };
   FIND_REQUESTS = {
-    createIndex: [57, { deadlineMs, bucket, name, ...OPTIONS2 }],
-    dropIndex: [58, { deadlineMs, bucket, name }],
-    listIndexes: [59, { deadlineMs, bucket }],
-    verifyIndex: [60, { deadlineMs, bucket, name }],
-    find: [61, { deadlineMs, bucket, ...OPTIONS2 }],
-    countFound: [62, { deadlineMs, bucket, ...OPTIONS2 }],
-    nearest: [63, { deadlineMs, bucket, field: name, vector: bytes2, ...OPTIONS2 }],
-    countFoundBy: [71, { deadlineMs, bucket, field: name, ...OPTIONS2 }],
-    findIn: [98, { deadlineMs, transaction: count, bucket, ...OPTIONS2 }],
-    countFoundIn: [99, { deadlineMs, transaction: count, bucket, ...OPTIONS2 }],
-    countFoundByIn: [100, { deadlineMs, transaction: count, bucket, field: name, ...OPTIONS2 }]
+    createIndex: [57, { deadlineMs, bucket: bucket2, name, ...OPTIONS2 }],
+    dropIndex: [58, { deadlineMs, bucket: bucket2, name }],
+    listIndexes: [59, { deadlineMs, bucket: bucket2 }],
+    verifyIndex: [60, { deadlineMs, bucket: bucket2, name }],
+    find: [61, { deadlineMs, bucket: bucket2, ...OPTIONS2 }],
+    countFound: [62, { deadlineMs, bucket: bucket2, ...OPTIONS2 }],
+    nearest: [63, { deadlineMs, bucket: bucket2, field: name, vector: bytes2, ...OPTIONS2 }],
+    countFoundBy: [71, { deadlineMs, bucket: bucket2, field: name, ...OPTIONS2 }],
+    findIn: [98, { deadlineMs, transaction: count, bucket: bucket2, ...OPTIONS2 }],
+    countFoundIn: [99, { deadlineMs, transaction: count, bucket: bucket2, ...OPTIONS2 }],
+    countFoundByIn: [100, { deadlineMs, transaction: count, bucket: bucket2, field: name, ...OPTIONS2 }]
   };
 });
 
@@ -3357,7 +3563,7 @@ function scheduleNameProblem({ length }) {
   const isValid = length > 0 && length <= SCHEDULE_NAME_BYTES_MAX;
   return isValid ? null : `the name of a schedule has 1 to ${SCHEDULE_NAME_BYTES_MAX} bytes`;
 }
-var QUEUE_NAME_BYTES_MAX = 128, JOB_ID_BYTES_MAX = 256, SCHEDULE_NAME_BYTES_MAX = 200, SCHEDULE_VALUE_BYTES_MAX, EVERY_MS, JOB_ERROR_BYTES_MAX = 1024, ADDS_MAX = 32, JOBS_MAX = 256, JOBS_BYTES_MAX, LEASE_TOKEN_BYTES = 14, TAKE_NAME_BYTES = 12, JOB_STATES, NAME_BYTES_MAX2 = 1024, once, BUCKET2, QUEUE, newJob, job, report, RULE, schedule, QUEUE_REQUESTS, QUEUE_REPLIES;
+var QUEUE_NAME_BYTES_MAX = 128, JOB_ID_BYTES_MAX = 256, SCHEDULE_NAME_BYTES_MAX = 200, SCHEDULE_VALUE_BYTES_MAX, EVERY_MS, JOB_ERROR_BYTES_MAX = 1024, ADDS_MAX = 32, JOBS_MAX = 256, JOBS_BYTES_MAX, LEASE_TOKEN_BYTES = 14, TAKE_NAME_BYTES = 12, JOB_STATES, NAME_BYTES_MAX3 = 1024, once, BUCKET2, QUEUE, newJob, job, report, RULE, schedule, QUEUE_REQUESTS, QUEUE_REPLIES;
 var init_queue_format = __esm(() => {
   init_binary_operation_format();
   init_pack_fields();
@@ -3366,7 +3572,7 @@ var init_queue_format = __esm(() => {
   JOBS_BYTES_MAX = 1024 * 1024;
   JOB_STATES = ["waiting", "delayed", "running", "failed"];
   once = { write: encodeOnce, read: decodeOnce };
-  BUCKET2 = { deadlineMs: count, bucket: text3(NAME_BYTES_MAX2) };
+  BUCKET2 = { deadlineMs: count, bucket: text3(NAME_BYTES_MAX3) };
   QUEUE = { ...BUCKET2, queue: bytes2 };
   newJob = struct({ id: bytes2, isIdChosen: bool, atMs: orNil(count), delayMs: count, order: count, value: bytes2 });
   job = struct({
@@ -3390,7 +3596,7 @@ var init_queue_format = __esm(() => {
     delayMs: count,
     error: bytes2
   });
-  RULE = { everyMs: count, cron: text3(NAME_BYTES_MAX2), timeZone: text3(NAME_BYTES_MAX2) };
+  RULE = { everyMs: count, cron: text3(NAME_BYTES_MAX3), timeZone: text3(NAME_BYTES_MAX3) };
   schedule = struct({ queue: bytes2, name: bytes2, ...RULE, nextMs: count, value: bytes2 });
   QUEUE_REQUESTS = {
     checkQueues: [85, BUCKET2],
@@ -3482,11 +3688,12 @@ function dropRequest(bucket, { force = false, confirmed = false }) {
     return { type: "confirmedDropBucket", bucket, isForced: force === true };
   return { type: force === true ? "forceDropBucket" : "dropBucket", bucket };
 }
-var NAME_BYTES_MAX3 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket2, schemaText, mode, level, stamp, once2, operation, operations, settingText, bound, point, RANGE2, SCAN2, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, SCHEMA_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC2, RequestType;
+var NAME_BYTES_MAX4 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket3, schemaText, mode, level, stamp, once2, operation, operations, settingText, bound, point, RANGE2, SCAN2, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, SCHEMA_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC2, RequestType;
 var init_binary_request_format = __esm(() => {
   init_errors();
   init_binary_format();
   init_binary_operation_format();
+  init_draft_format();
   init_find_request_format();
   init_message_pack();
   init_pack_fields();
@@ -3498,8 +3705,8 @@ var init_binary_request_format = __esm(() => {
   transaction = count;
   target = count32;
   credits = count32;
-  name2 = text3(NAME_BYTES_MAX3);
-  bucket2 = name2;
+  name2 = text3(NAME_BYTES_MAX4);
+  bucket3 = name2;
   schemaText = text3(4 * 1024 * 1024);
   mode = oneOf(["linearizable", "lease", "follower", "stale"]);
   level = optional(name2);
@@ -3566,7 +3773,7 @@ var init_binary_request_format = __esm(() => {
       return closeRequest(from, extra, {
         type: "operation",
         deadlineMs: from.count(),
-        bucket: from.name(NAME_BYTES_MAX3),
+        bucket: from.name(NAME_BYTES_MAX4),
         mode: mode.read(from),
         staleMs: from.count(),
         once: decodeOnce(from),
@@ -3586,7 +3793,7 @@ var init_binary_request_format = __esm(() => {
       return closeRequest(from, extra, {
         type: "batch",
         deadlineMs: from.count(),
-        bucket: from.text(NAME_BYTES_MAX3),
+        bucket: from.text(NAME_BYTES_MAX4),
         mode: mode.read(from),
         staleMs: from.count(),
         once: decodeOnce(from),
@@ -3596,43 +3803,44 @@ var init_binary_request_format = __esm(() => {
     }
   };
   TRANSACTION_REQUESTS = {
-    begin: [17, { deadlineMs: deadlineMs2, transaction, timeoutMs: count }],
-    step: [18, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
-    range: [19, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, ...SCAN2 }],
-    lock: [20, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, isShared: bool, keys: listOf(bytes2) }],
+    begin: [17, { deadlineMs: deadlineMs2, transaction, timeoutMs: count, draft: optional(draft), locks: optional(inheritedLocks) }],
+    step: [18, { deadlineMs: deadlineMs2, transaction, bucket: bucket3, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
+    range: [19, { deadlineMs: deadlineMs2, transaction, bucket: bucket3, ...SCAN2 }],
+    lock: [20, { deadlineMs: deadlineMs2, transaction, bucket: bucket3, isShared: bool, keys: listOf(bytes2) }],
     commit: [21, { deadlineMs: deadlineMs2, transaction, once: once2 }],
     rollback: [22, { deadlineMs: deadlineMs2, transaction }],
-    settle: [23, { deadlineMs: deadlineMs2, once: requiredOnce }]
+    settle: [23, { deadlineMs: deadlineMs2, once: requiredOnce }],
+    ...DRAFT_REQUESTS
   };
   PAST_REQUESTS = {
     takeSnapshot: [26, { deadlineMs: deadlineMs2, leaseMs: count }],
     renewSnapshot: [27, { deadlineMs: deadlineMs2, version: unsigned64, id: count, leaseMs: count }],
     releaseSnapshot: [28, { deadlineMs: deadlineMs2, version: unsigned64, id: count }],
-    countAt: [31, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...RANGE2 }],
-    versions: [32, { deadlineMs: deadlineMs2, bucket: bucket2, key: bytes2, before: unsigned64, limit: count }]
+    countAt: [31, { deadlineMs: deadlineMs2, bucket: bucket3, at: point, ...RANGE2 }],
+    versions: [32, { deadlineMs: deadlineMs2, bucket: bucket3, key: bytes2, before: unsigned64, limit: count }]
   };
   SCHEMA_REQUESTS = {
-    addSchema: [51, { deadlineMs: deadlineMs2, bucket: bucket2, json: schemaText }],
-    disableSchema: [52, { deadlineMs: deadlineMs2, bucket: bucket2 }],
-    listSchemas: [53, { deadlineMs: deadlineMs2, bucket: bucket2, version: orNil(count) }],
-    checkSchema: [54, { deadlineMs: deadlineMs2, bucket: bucket2, version: count, json: orNil(schemaText), cursor: schemaText }]
+    addSchema: [51, { deadlineMs: deadlineMs2, bucket: bucket3, json: schemaText }],
+    disableSchema: [52, { deadlineMs: deadlineMs2, bucket: bucket3 }],
+    listSchemas: [53, { deadlineMs: deadlineMs2, bucket: bucket3, version: orNil(count) }],
+    checkSchema: [54, { deadlineMs: deadlineMs2, bucket: bucket3, version: count, json: orNil(schemaText), cursor: schemaText }]
   };
   BUCKET_REQUESTS = {
-    createBucket: [8, { deadlineMs: deadlineMs2, bucket: bucket2, durability: settingText }],
-    dropBucket: [9, { deadlineMs: deadlineMs2, bucket: bucket2 }],
-    forceDropBucket: [50, { deadlineMs: deadlineMs2, bucket: bucket2 }],
-    confirmedDropBucket: [64, { deadlineMs: deadlineMs2, bucket: bucket2, isForced: bool }],
-    emptyBucket: [10, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+    createBucket: [8, { deadlineMs: deadlineMs2, bucket: bucket3, durability: settingText }],
+    dropBucket: [9, { deadlineMs: deadlineMs2, bucket: bucket3 }],
+    forceDropBucket: [50, { deadlineMs: deadlineMs2, bucket: bucket3 }],
+    confirmedDropBucket: [64, { deadlineMs: deadlineMs2, bucket: bucket3, isForced: bool }],
+    emptyBucket: [10, { deadlineMs: deadlineMs2, bucket: bucket3 }],
     listBuckets: [11, { deadlineMs: deadlineMs2 }],
-    describeBucket: [12, { deadlineMs: deadlineMs2, bucket: bucket2, countKeys: bool }],
+    describeBucket: [12, { deadlineMs: deadlineMs2, bucket: bucket3, countKeys: bool }],
     configureBucket: [
       25,
-      { deadlineMs: deadlineMs2, bucket: bucket2, durability: orNil(settingText), historyMs: orNil(count), changesMs: orNil(count) }
+      { deadlineMs: deadlineMs2, bucket: bucket3, durability: orNil(settingText), historyMs: orNil(count), changesMs: orNil(count) }
     ],
-    setBucket: [42, { deadlineMs: deadlineMs2, bucket: bucket2, creates: bool, settings: settingTexts2 }],
+    setBucket: [42, { deadlineMs: deadlineMs2, bucket: bucket3, creates: bool, settings: settingTexts2 }],
     ...SCHEMA_REQUESTS,
-    moveBucket: [65, { deadlineMs: deadlineMs2, bucket: bucket2, to: oneOf(["shard", "spread", "slots"]), shard: count, forgetPast: bool }],
-    cancelMove: [66, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+    moveBucket: [65, { deadlineMs: deadlineMs2, bucket: bucket3, to: oneOf(["shard", "spread", "slots"]), shard: count, forgetPast: bool }],
+    cancelMove: [66, { deadlineMs: deadlineMs2, bucket: bucket3 }],
     planGrowth: [67, { deadlineMs: deadlineMs2, shardCount: count, forgetPast: bool }],
     startGrowth: [68, { deadlineMs: deadlineMs2, shardCount: count, forgetPast: bool }],
     cancelGrowth: [69, { deadlineMs: deadlineMs2 }],
@@ -3642,12 +3850,12 @@ var init_binary_request_format = __esm(() => {
   LEDGER_PAGE = { from: count, limit: count };
   INTEGRITY_REQUESTS = {
     trust: [43, { deadlineMs: deadlineMs2 }],
-    root: [44, { deadlineMs: deadlineMs2, bucket: bucket2, ...CHALLENGE }],
-    prove: [45, { deadlineMs: deadlineMs2, bucket: bucket2, key: bytes2, ...CHALLENGE }],
-    ledgerInfo: [46, { deadlineMs: deadlineMs2, bucket: bucket2 }],
-    ledgerRecords: [47, { deadlineMs: deadlineMs2, bucket: bucket2, ...LEDGER_PAGE }],
-    ledgerBlocks: [48, { deadlineMs: deadlineMs2, bucket: bucket2, ...LEDGER_PAGE }],
-    ledgerWait: [49, { deadlineMs: deadlineMs2, bucket: bucket2, size: count, waitMs: count32 }]
+    root: [44, { deadlineMs: deadlineMs2, bucket: bucket3, ...CHALLENGE }],
+    prove: [45, { deadlineMs: deadlineMs2, bucket: bucket3, key: bytes2, ...CHALLENGE }],
+    ledgerInfo: [46, { deadlineMs: deadlineMs2, bucket: bucket3 }],
+    ledgerRecords: [47, { deadlineMs: deadlineMs2, bucket: bucket3, ...LEDGER_PAGE }],
+    ledgerBlocks: [48, { deadlineMs: deadlineMs2, bucket: bucket3, ...LEDGER_PAGE }],
+    ledgerWait: [49, { deadlineMs: deadlineMs2, bucket: bucket3, size: count, waitMs: count32 }]
   };
   REQUESTS = {
     hello: [
@@ -3665,21 +3873,21 @@ var init_binary_request_format = __esm(() => {
     ping: [2, { deadlineMs: deadlineMs2 }],
     operation: [3, OPERATION],
     batch: [4, BATCH2],
-    scan: [5, { deadlineMs: deadlineMs2, bucket: bucket2, ...SCAN2, ...PAGES, level, partition: optional(count) }],
-    count: [56, { deadlineMs: deadlineMs2, bucket: bucket2, ...RANGE2, level }],
+    scan: [5, { deadlineMs: deadlineMs2, bucket: bucket3, ...SCAN2, ...PAGES, level, partition: optional(count) }],
+    count: [56, { deadlineMs: deadlineMs2, bucket: bucket3, ...RANGE2, level }],
     credit: [6, { target, credits }],
     cancel: [7, { target }],
     openSession: [13, { deadlineMs: deadlineMs2, ttlMs: count32 }],
     closeSession: [14, { deadlineMs: deadlineMs2, session: count }],
     topology: [15, { deadlineMs: deadlineMs2 }],
     status: [16, { deadlineMs: deadlineMs2 }],
-    readAt: [29, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, operations }],
-    scanAt: [30, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...SCAN2, ...PAGES, since: orNil(point) }],
+    readAt: [29, { deadlineMs: deadlineMs2, bucket: bucket3, at: point, operations }],
+    scanAt: [30, { deadlineMs: deadlineMs2, bucket: bucket3, at: point, ...SCAN2, ...PAGES, since: orNil(point) }],
     watch: [
       33,
       {
         deadlineMs: deadlineMs2,
-        bucket: bucket2,
+        bucket: bucket3,
         key: bytes2,
         isPrefix: bool,
         since: orNil(text3(WATCH_TOKEN_BYTES_MAX)),
@@ -3691,7 +3899,7 @@ var init_binary_request_format = __esm(() => {
       72,
       {
         deadlineMs: deadlineMs2,
-        bucket: bucket2,
+        bucket: bucket3,
         key: bytes2,
         of: oneOf(["list", "set", "zset", "stream"]),
         group: bytes2,
@@ -3699,8 +3907,8 @@ var init_binary_request_format = __esm(() => {
         limit: optional(count)
       }
     ],
-    publish: [73, { deadlineMs: deadlineMs2, bucket: bucket2, channel: bytes2, payload: bytes2 }],
-    subscribe: [74, { deadlineMs: deadlineMs2, bucket: bucket2, channel: bytes2, credits, isReturn: optional(bool) }],
+    publish: [73, { deadlineMs: deadlineMs2, bucket: bucket3, channel: bytes2, payload: bytes2 }],
+    subscribe: [74, { deadlineMs: deadlineMs2, bucket: bucket3, channel: bytes2, credits, isReturn: optional(bool) }],
     trace: [39, { target, traceparent: text3(TRACE_BYTES_MAX), tracestate: text3(TRACE_BYTES_MAX) }],
     ...TRANSACTION_REQUESTS,
     ...PAST_REQUESTS,
@@ -3711,6 +3919,13 @@ var init_binary_request_format = __esm(() => {
   };
   CODEC2 = messages(REQUESTS);
   RequestType = CODEC2.numbers;
+});
+
+// src/core/bytes/json-text.ts
+var JSON_DEPTH_MAX = 512, COMMA = 44, OPEN_BRACKET = 91, CLOSE_BRACKET = 93, CLOSERS;
+var init_json_text = __esm(() => {
+  init_bytes();
+  CLOSERS = new Uint8Array(JSON_DEPTH_MAX);
 });
 
 // src/core/bytes/slab-bytes.ts
@@ -3800,7 +4015,7 @@ class PageBuffer {
   keys = new Uint8Array(FIRST_BYTES);
   values = new Uint8Array(FIRST_BYTES);
   positionStarts = new Uint32Array(FIRST_HITS);
-  valueStarts = new Uint32Array(FIRST_HITS);
+  valueStarts = new Uint32Array(FIRST_HITS).fill(1, 0, 1);
   keyStarts = new Uint32Array(FIRST_HITS);
   expiries = [];
   clear() {
@@ -3813,7 +4028,7 @@ class PageBuffer {
     return this;
   }
   get byteCount() {
-    return this.positionStarts[this.count] + this.valueStarts[this.count];
+    return this.positionStarts[this.count] + this.valueStarts[this.count] - 1;
   }
   addPosition(bytes, start, keyStart, end) {
     const { count } = this;
@@ -3853,6 +4068,16 @@ class PageBuffer {
     }
     return this;
   }
+  joinValues() {
+    const { count, values, valueStarts } = this;
+    assert(count > 0, "an empty page has no room for two brackets");
+    const end = valueStarts[count];
+    values[0] = OPEN_BRACKET;
+    for (let at = 1;at < count; at++)
+      values[valueStarts[at] - 1] = COMMA;
+    values[end - 1] = CLOSE_BRACKET;
+    return values.subarray(0, end);
+  }
   positionAt(at) {
     return byteString(this.keys, this.positionStarts[at], this.positionStarts[at + 1]);
   }
@@ -3878,6 +4103,7 @@ var KEPT_BYTES_MAX, FIRST_BYTES = 4096, FIRST_HITS = 128;
 var init_page_buffer = __esm(() => {
   init_assert();
   init_bytes();
+  init_json_text();
   init_slab_bytes();
   KEPT_BYTES_MAX = 1024 * 1024;
 });
@@ -3899,6 +4125,9 @@ class PackedFound {
   get index() {
     return this.#fields().index;
   }
+  get examined() {
+    return this.#fields().examined;
+  }
   #fields() {
     if (this.#decoded !== null)
       return this.#decoded;
@@ -3909,8 +4138,17 @@ class PackedFound {
     return decoded;
   }
 }
+function fieldCountOf({ examined }) {
+  return examined === undefined ? FIELD_COUNT_MIN : FIELD_COUNT;
+}
+function packEnd(into, { cursor, index, examined }) {
+  optionalText.write(into, cursor);
+  optionalText.write(into, index);
+  if (examined !== undefined)
+    packInteger2(into, examined);
+}
 function readHit(from) {
-  const extra = openFields(from, FIELD_COUNT);
+  const extra = openFields(from, HIT_FIELD_COUNT);
   const hit = readInPlace(from);
   closeFields(from, extra);
   return hit;
@@ -3924,36 +4162,36 @@ function readInPlace(from) {
   hit.valueEnd = from.offset;
   return hit;
 }
-var FIELD_COUNT = 3, FIRST_BYTE, optionalText, FOUND;
+var HIT_FIELD_COUNT = 3, FIELD_COUNT_MIN = 3, FIELD_COUNT = 4, optionalText, FOUND;
 var init_found_format = __esm(() => {
   init_page_buffer();
   init_message_pack();
   init_pack_fields();
-  FIRST_BYTE = 144 | FIELD_COUNT;
   optionalText = orNil(text3(1024 * 1024));
   FOUND = {
     write(into, reply) {
       if (reply instanceof PackedFound)
         return into.raw(reply.body);
-      packArray(into, FIELD_COUNT);
+      packArray(into, fieldCountOf(reply));
       packArray(into, reply.entries.length);
       for (const { key, expiryMs, value } of reply.entries) {
-        packArray(into, FIELD_COUNT);
+        packArray(into, HIT_FIELD_COUNT);
         packBytes(into, key);
         packInteger2(into, expiryMs);
         packBytes(into, value);
       }
-      optionalText.write(into, reply.cursor);
-      optionalText.write(into, reply.index);
+      packEnd(into, reply);
     },
     read(from) {
-      const extra = openFields(from, FIELD_COUNT);
+      const extra = openFields(from, FIELD_COUNT_MIN);
       const entries = [];
       for (let left = from.array(U32_MAX);left > 0; left--)
         entries.push(readHit(from));
-      const reply = { type: "found", entries, cursor: optionalText.read(from), index: optionalText.read(from) };
-      closeFields(from, extra);
-      return reply;
+      const cursor = optionalText.read(from);
+      const index = optionalText.read(from);
+      const examined = extra > 0 ? from.count() : undefined;
+      closeFields(from, extra - 1);
+      return { type: "found", entries, cursor, index, examined };
     }
   };
 });
@@ -4034,10 +4272,11 @@ function isLastReply(reply) {
 function messageCredits(payload) {
   return MESSAGE_CREDITS + payload.length;
 }
-var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entry, entries, scannedEntries, bucket3, figureFields, figure, compression, shardCount, layout, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC3, ReplyType, MESSAGE_CREDITS = 64;
+var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entry, entries, scannedEntries, bucket4, figureFields, figure, compression, shardCount, layout, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC3, ReplyType, MESSAGE_CREDITS = 64;
 var init_binary_reply_format = __esm(() => {
   init_errors();
   init_binary_request_format();
+  init_draft_format();
   init_found_format();
   init_message_pack();
   init_pack_fields();
@@ -4134,7 +4373,7 @@ var init_binary_reply_format = __esm(() => {
       return extra === 0 ? readInPlace(from) : readEntry(from, extra);
     }
   });
-  bucket3 = {
+  bucket4 = {
     write(into, { name, id, seed, durability, keyCount, historyMs, changesMs = 0, more, shard }) {
       const times = historyMs === undefined && more === undefined ? [] : [historyMs ?? 0, changesMs];
       packArray(into, more === undefined ? 5 + times.length : shard === undefined ? 8 : 9);
@@ -4204,7 +4443,8 @@ var init_binary_reply_format = __esm(() => {
       localWrites: optional(listOf(words))
     }),
     moveCount: optional(count),
-    databaseId: optional(words)
+    databaseId: optional(words),
+    permitEpoch: optional(count)
   });
   TOPOLOGY = {
     write: (into, reply) => topology.write(into, reply.topology),
@@ -4275,7 +4515,7 @@ var init_binary_reply_format = __esm(() => {
     pong: [130, {}],
     results: [137, { results }],
     page: [138, { isLast: bool, entries: scannedEntries }],
-    buckets: [139, { buckets: listOf(bucket3), layouts: listOf(layout) }],
+    buckets: [139, { buckets: listOf(bucket4), layouts: listOf(layout) }],
     session: [140, { session: count }],
     topology: [141, TOPOLOGY],
     status: [142, { node: words, figures: listOf(figure) }],
@@ -4289,6 +4529,7 @@ var init_binary_reply_format = __esm(() => {
     ...INTEGRITY_REPLIES,
     ...FIND_REPLIES,
     ...QUEUE_REPLIES,
+    ...DRAFT_REPLIES,
     ...operationReplies(0)
   };
   CODEC3 = messages(REPLIES);
@@ -4331,6 +4572,49 @@ var init_body_compression = __esm(() => {
   init_binary_format();
   COMPRESSIONS = hasZstd() ? ["zstd", "deflate"] : ["deflate"];
 });
+
+// src/client/transport/permits.ts
+class Permits {
+  epoch;
+  #buckets = new Map;
+  constructor(epoch) {
+    this.epoch = epoch;
+  }
+  stateOf(bucket, key) {
+    const known = this.#buckets.get(bucket);
+    if (known === undefined)
+      return "unknown";
+    for (const prefix of known.prefixes)
+      if (beginsWith(key, prefix))
+        return "permitted";
+    return performance.now() - known.refusedAt < REFUSAL_MS ? "refused" : "unknown";
+  }
+  learn(bucket, key, prefixBytes) {
+    if (this.stateOf(bucket, key) === "permitted")
+      return;
+    if (this.#buckets.size === BUCKETS_MAX)
+      this.clear();
+    const known = this.#buckets.get(bucket) ?? { prefixes: [], refusedAt: Number.NEGATIVE_INFINITY };
+    this.#buckets.set(bucket, known);
+    if (prefixBytes === null)
+      known.refusedAt = performance.now();
+    else if (known.prefixes.push(key.slice(0, prefixBytes)) > PREFIXES_MAX)
+      known.prefixes.shift();
+  }
+  clear() {
+    this.#buckets.clear();
+  }
+}
+function permitsIn(epoch, earlier) {
+  return epoch === undefined ? null : epoch === earlier?.epoch ? earlier : new Permits(epoch);
+}
+function beginsWith(key, prefix) {
+  for (let i = 0;i < prefix.length; i++)
+    if (key[i] !== prefix[i])
+      return false;
+  return true;
+}
+var BUCKETS_MAX = 4096, PREFIXES_MAX = 64, REFUSAL_MS = 1000;
 
 // src/client/remedies.ts
 function withRemedy(code, message) {
@@ -4410,6 +4694,7 @@ import * as zlib2 from "node:zlib";
 import crc322 from "crc-32";
 
 class SocketChannel {
+  permits = null;
   #address;
   #socket;
   #events;
@@ -4601,14 +4886,18 @@ class SocketChannel {
     this.#welcome = reply;
     this.#watch = setInterval(() => this.#look(), Math.max(1, this.#silenceMs / LOOKS_PER_SILENCE));
     this.#frames.frameBytesMax = REPLY_BYTES_MAX;
-    this.#events.learned(reply.topology, reply.node);
+    this.#learn(reply.topology);
     this.#greeting.welcomed();
   }
   #hear(reply) {
     if (reply.type === "topology")
-      this.#events.learned(reply.topology, this.node);
+      this.#learn(reply.topology);
     else if (reply.type === "error")
       this.#end(errorFrom(reply).message);
+  }
+  #learn(topology) {
+    this.permits = permitsIn(topology.permitEpoch, this.permits);
+    this.#events.learned(topology, this.node);
   }
   #answer(id, reply) {
     const sink = this.#sent.get(id);
@@ -5405,6 +5694,9 @@ class OpenCalls {
     const call = this.#context.getStore();
     return call !== undefined && this.#calls.has(call) ? call : undefined;
   }
+  get enclosing() {
+    return enclosing(this.current);
+  }
   get isIdle() {
     return this.#calls.size === 0;
   }
@@ -5427,7 +5719,8 @@ class OpenCalls {
     }
   }
   requesting(request) {
-    return this.current === undefined ? request : counted(this.#enclosing(), request);
+    const call = this.current;
+    return call === undefined ? request : counted(call, request);
   }
   onAbandoned(release) {
     const call = this.current;
@@ -5440,7 +5733,7 @@ class OpenCalls {
       call.grace = { ms, onBegin };
   }
   noteCloser() {
-    for (const call of this.#enclosing())
+    for (const call of this.enclosing)
       call.idleMsMax = Math.min(call.idleMsMax, CLOSER_IDLE_MS);
   }
   async drained() {
@@ -5453,12 +5746,6 @@ class OpenCalls {
       this.#onEmpty = resolve;
     });
     clearInterval(timer);
-  }
-  #enclosing() {
-    const calls = [];
-    for (let call = this.current;call !== undefined; call = call.parent)
-      calls.push(call);
-    return calls;
   }
   #abandonOverdue(drainMs) {
     for (const call of this.#calls) {
@@ -5487,16 +5774,25 @@ class OpenCalls {
     this.#onEmpty?.();
   }
 }
-async function counted(calls, request) {
-  for (const call of calls) {
-    call.requestCount += 1;
-    call.idleMs = 0;
-  }
+async function counted(call, request) {
+  const calls = enclosing(call);
+  countRequest(calls, 1);
   try {
     return await request;
   } finally {
-    for (const call of calls)
-      call.requestCount -= 1;
+    countRequest(calls, -1);
+  }
+}
+function enclosing(innermost) {
+  const calls = [];
+  for (let call = innermost;call !== undefined; call = call.parent)
+    calls.push(call);
+  return calls;
+}
+function countRequest(calls, change) {
+  for (const call of calls) {
+    call.requestCount += change;
+    call.idleMs = 0;
   }
 }
 var CHECK_MS = 50, CLOSER_IDLE_MS = 300;
@@ -5616,7 +5912,12 @@ class CallDeadline {
     });
   }
   race(promise) {
-    return Promise.race([promise, this.until(NOTHING)]);
+    if (this.over !== null)
+      return Promise.race([promise, null]);
+    return new Promise((resolve, reject) => {
+      this.onEnd = () => resolve(null);
+      promise.then(resolve, reject);
+    });
   }
   async sleep(ms) {
     let timer;
@@ -5923,7 +6224,7 @@ class Sessions {
     this.#ttlMs = ttlMs;
   }
   async acquire(deadline) {
-    const claim = this.#claim();
+    const claim = this.claim();
     if (claim !== null)
       return claim;
     let waiter = null;
@@ -5957,7 +6258,7 @@ class Sessions {
     this.#retired.clear();
     await Promise.all(sessions.map((session) => this.#calls.close(session.number)));
   }
-  #claim() {
+  claim() {
     this.#retireOld();
     for (const session of this.#sessions) {
       const sequence = session.nextSequence;
@@ -5990,7 +6291,7 @@ class Sessions {
   }
   #serve() {
     for (const waiter of this.#waiters) {
-      const claim = this.#claim();
+      const claim = this.claim();
       if (claim === null) {
         this.#openAnother();
         return;
@@ -7737,6 +8038,9 @@ var init_bucket_indexes = __esm(() => {
 });
 
 // src/client/find/stored-page.ts
+function isFinished(page) {
+  return page.entries.length === 0 || "keyBytes" in page.entries[0];
+}
 function keyOf(entry) {
   return "keyBytes" in entry ? entry.keyBytes : entry.key;
 }
@@ -7746,40 +8050,53 @@ function receivedEntries(entries, values, keysOnly) {
 function scannedJson(entries) {
   if (entries.some(({ keyType }) => keyType !== undefined))
     return null;
-  const parsed = parsedEntries(PAGE.fill(entries));
+  const parsed = valuesOneByOne(PAGE.fill(entries));
+  const finished = parsed && entriesWith(PAGE, parsed);
   PAGE.clear();
-  return parsed;
+  return finished;
 }
 function storedEntries(page, values, keysOnly) {
-  const entries = (values.isPlainJson && !keysOnly ? parsedEntries(page) : null) ?? page.entries();
+  const parsed = values.isPlainJson && !keysOnly && page.count > 0 ? valuesAtOnce(page) : null;
+  const entries = parsed === null ? page.entries() : entriesWith(page, parsed);
   page.clear();
   return entries;
 }
-function parsedEntries(page) {
-  const text = decodeText(page.values.subarray(0, page.valueStarts[page.count]));
+function valuesAtOnce(page) {
+  const text = decodeText(page.joinValues());
+  const values = text === null ? undefined : parseIfJson(text);
+  return Array.isArray(values) && values.length === page.count ? values : null;
+}
+function valuesOneByOne(page) {
+  const text = decodeText(page.values.subarray(page.valueStarts[0], page.valueStarts[page.count]));
   if (text === null)
     return null;
-  const { keyStarts, positionStarts, count } = page;
-  const keys = byteString(page.keys, 0, positionStarts[count]);
-  const entries = [];
+  const values = [];
   let start = 0;
-  for (let at = 0;at < count; at++) {
+  while (values.length < page.count) {
     const end = text.indexOf("\x00", start);
     const value = parseIfJson(text.slice(start, end));
     if (value === undefined)
       return null;
-    const keyBytes = page.keyAt(at);
-    const key = isAscii(keyBytes) ? keys.slice(keyStarts[at], positionStarts[at + 1]) : keyText(keyBytes);
-    entries.push({ key, keyBytes, expiresAt: dateOf(page.expiries[at]), value });
+    values.push(value);
     start = end + 1;
   }
-  return start === text.length ? entries : null;
+  return start === text.length ? values : null;
 }
-function isAscii(bytes) {
-  let allBits = 0;
-  for (let i = 0;i < bytes.length; i++)
-    allBits |= bytes[i];
-  return allBits < 128;
+function entriesWith(page, values) {
+  const { keys, keyStarts, positionStarts, expiries, count } = page;
+  const keysText = byteString(keys, 0, positionStarts[count]);
+  for (let at = 0;at < count; at++) {
+    const start = keyStarts[at];
+    const keyBytes = new Uint8Array(positionStarts[at + 1] - start);
+    let allBits = 0;
+    for (let i = 0;i < keyBytes.length; i++) {
+      keyBytes[i] = keys[start + i];
+      allBits |= keys[start + i];
+    }
+    const key = allBits < 128 ? keysText.slice(start, start + keyBytes.length) : keyText(keyBytes);
+    values[at] = { key, keyBytes, expiresAt: dateOf(expiries[at]), value: values[at] };
+  }
+  return values;
 }
 var PAGE;
 var init_stored_page = __esm(() => {
@@ -7794,8 +8111,8 @@ var init_stored_page = __esm(() => {
 // src/client/find/found-pages.ts
 async function fetchFound(calls, values, options, unsent) {
   const query = { type: "find", ...wireOptions(options), ...unsent };
-  const { entries, cursor, index } = await calls.query(query, options, "found");
-  return { entries: receivedEntries(entries, values, options.keysOnly === true), cursor, index };
+  const { entries, cursor, index, examined = 0 } = await calls.query(query, options, "found");
+  return { entries: receivedEntries(entries, values, options.keysOnly === true), cursor, index, examined };
 }
 async function* loopPages(fetch, options) {
   let { limit: left = Number.MAX_SAFE_INTEGER, after, offset } = options;
@@ -9055,6 +9372,76 @@ var init_delete_found = __esm(() => {
   ];
 });
 
+// src/client/find/paged-items.ts
+var ASYNC_ITERATOR, PagedItems;
+var init_paged_items = __esm(() => {
+  ASYNC_ITERATOR = Object.getPrototypeOf(Object.getPrototypeOf(async function* () {}).prototype);
+  PagedItems = class PagedItems {
+    static {
+      Object.setPrototypeOf(PagedItems.prototype, ASYNC_ITERATOR);
+    }
+    #pages;
+    #itemOf;
+    #page = [];
+    #at = 0;
+    #openCount = 0;
+    #lastCall = Promise.resolve();
+    constructor(pages, itemOf) {
+      this.#pages = pages;
+      this.#itemOf = itemOf;
+    }
+    next() {
+      if (this.#openCount > 0 || this.#at === this.#page.length)
+        return this.#inTurn(() => this.#nextOfAnyPage());
+      try {
+        const value = this.#itemOf(this.#page[this.#at++]);
+        if (value instanceof Promise)
+          return this.#inTurn(() => this.#awaited(() => value));
+        return Promise.resolve({ value, done: false });
+      } catch (cause) {
+        return this.throw(cause);
+      }
+    }
+    return(value) {
+      return this.#inTurn(() => this.#end(this.#pages.return(value)));
+    }
+    throw(cause) {
+      return this.#inTurn(() => this.#end(this.#pages.throw(cause)));
+    }
+    async#nextOfAnyPage() {
+      while (this.#at === this.#page.length) {
+        this.#turnTo([]);
+        const page = await this.#pages.next();
+        if (page.done === true)
+          return page;
+        this.#turnTo(page.value);
+      }
+      return this.#awaited(() => this.#itemOf(this.#page[this.#at++]));
+    }
+    async#awaited(item) {
+      try {
+        return { value: await item(), done: false };
+      } catch (cause) {
+        return this.#end(this.#pages.throw(cause));
+      }
+    }
+    #end(last) {
+      this.#turnTo([]);
+      return last;
+    }
+    #turnTo(page) {
+      this.#page = page;
+      this.#at = 0;
+    }
+    #inTurn(call) {
+      const begun = this.#openCount++ === 0 ? call() : this.#lastCall.then(call, call);
+      const step = begun.finally(() => this.#openCount--);
+      this.#lastCall = step;
+      return step;
+    }
+  };
+});
+
 // src/client/find/queries.ts
 function termsOf(argument) {
   if (argument === undefined || argument === null || typeof argument === "number" || typeof argument === "boolean")
@@ -9100,6 +9487,8 @@ var init_queries = __esm(() => {
   init_retrying_caller();
   init_delete_found();
   init_found_pages();
+  init_paged_items();
+  init_stored_page();
   init_query_json();
   init_result_json();
   BucketQuery = class BucketQuery {
@@ -9127,13 +9516,15 @@ var init_queries = __esm(() => {
     finally(run) {
       return this.then().finally(run);
     }
-    async* [Symbol.asyncIterator]() {
+    [Symbol.asyncIterator]() {
+      const loop = { options: this.#options };
+      return new PagedItems(this.#loopPages(loop), (entry) => entryOf(this.#values, entry, loop.options));
+    }
+    async* #loopPages(loop) {
       const origin = callOrigin();
       try {
-        const options = this.#checked();
-        for await (const entries of loopPages(withoutRepeats(this.#fetch, this.#calls), options))
-          for (const entry of entries)
-            yield entryOf(this.#values, entry, options);
+        loop.options = this.#checked();
+        yield* loopPages(withoutRepeats(this.#fetch, this.#calls), loop.options);
       } catch (cause) {
         throw withFrames(cause, origin);
       }
@@ -9163,13 +9554,15 @@ var init_queries = __esm(() => {
     }
     async#page() {
       const options = this.#checked();
-      const { entries: stored, cursor, index } = await this.#fetch(options, false);
+      const page = await this.#fetch(options, false);
+      if (isFinished(page))
+        return page;
       const entries = [];
-      for (const one of stored) {
+      for (const one of page.entries) {
         const entry = entryOf(this.#values, one, options);
         entries.push(entry instanceof Promise ? await entry : entry);
       }
-      return { entries, cursor, index };
+      return { ...page, entries };
     }
     #checked() {
       if (!this.#calls.isInTransaction)
@@ -11234,15 +11627,15 @@ class QueueCalls {
   backoffMs;
   leaseMs;
   timeLimitMs;
-  #nameBytes;
+  nameBytes;
   #checks;
   constructor(caller, name, options) {
     checkOptions("queue", options);
     const { bucket = DEFAULT_BUCKET2, codec, schema } = options;
     this.caller = caller;
     this.name = checkedText(name);
-    this.#nameBytes = utf8(name);
-    const problem = queueNameProblem(this.#nameBytes);
+    this.nameBytes = utf8(name);
+    const problem = queueNameProblem(this.nameBytes);
     if (problem !== null)
       throw new InvalidArgumentError(problem);
     this.bucket = checkedText(bucket);
@@ -11254,8 +11647,11 @@ class QueueCalls {
     this.#checks = CHECKS.get(caller) ?? new Map;
     CHECKS.set(caller, this.#checks);
   }
+  get hasBucket() {
+    return this.#checks.get(this.bucket) === null;
+  }
   request(fields, deadlineMs) {
-    return { ...fields, deadlineMs, bucket: this.bucket, queue: this.#nameBytes };
+    return { ...fields, deadlineMs, bucket: this.bucket, queue: this.nameBytes };
   }
   call(kind, fields, byteCount = 0) {
     return {
@@ -11271,13 +11667,13 @@ class QueueCalls {
   async inBucket(options, send) {
     for (let isFirst = true;; isFirst = false) {
       try {
-        if (this.#checks.get(this.bucket) !== null)
+        if (!this.hasBucket)
           await this.#awaitCheck(options);
         return await send();
       } catch (cause) {
         if (!(cause instanceof NoBucketError))
           throw this.#explained(cause);
-        if (this.#checks.get(this.bucket) === null)
+        if (this.hasBucket)
           this.#checks.delete(this.bucket);
         if (!isFirst || cause.retry === "unknown")
           throw cause;
@@ -12253,41 +12649,34 @@ var init_typed_queue = __esm(() => {
 
 // src/client/transaction/attempt.ts
 class TransactionAttempt {
+  link;
   head;
-  failure = null;
-  writtenBuckets = new Set;
+  writtenBuckets = [];
   lateWrite = null;
   onEnd = [];
-  #caller;
-  #deadline;
-  #last = Promise.resolve();
+  #last = NO_STEP;
   #open = null;
-  #hasBegun = false;
-  #channel;
+  #stepCount = 0;
   #isClosed = false;
-  #openWrites = new Set;
-  constructor(caller, channel, transaction, deadline) {
-    this.#caller = caller;
-    this.#deadline = deadline;
-    this.#channel = channel;
-    this.head = { deadlineMs: 0, transaction };
+  #openWrites = null;
+  constructor(link) {
+    this.link = link;
+    this.head = { deadlineMs: 0, transaction: link.transaction };
   }
-  get channel() {
-    return this.#channel;
-  }
-  get hasWritten() {
-    return this.writtenBuckets.size > 0;
+  get needsCommit() {
+    return this.writtenBuckets.length > 0 && this.link.draft?.hasWrites !== false;
   }
   noteWrite(bucket) {
     if (this.#isClosed)
       this.#noteLateWrite();
-    else
-      this.writtenBuckets.add(bucket);
+    else if (!this.writtenBuckets.includes(bucket))
+      this.writtenBuckets.push(bucket);
   }
   writing(steps) {
     if (this.#isClosed)
       this.#noteLateWrite();
     const result = steps();
+    this.#openWrites ??= new Set;
     const ended = result.catch((cause) => cause instanceof InvalidArgumentError && cause.message === ENDED && this.#noteLateWrite()).then(() => this.#openWrites.delete(ended));
     this.#openWrites.add(ended);
     return result;
@@ -12295,7 +12684,55 @@ class TransactionAttempt {
   #noteLateWrite() {
     this.lateWrite ??= new InvalidArgumentError("a write through tx came after the transaction's function had returned, so an await is missing, as in forEach(async …) or before a helper; nothing was done");
   }
-  async operate(bucket, operation) {
+  operate(bucket, operation) {
+    const reply = this.#idleDraft(bucket, operation.key)?.run(bucket, operation, this.link.channel);
+    return typeof reply === "object" ? reply : this.#operateInOrder(bucket, operation);
+  }
+  addAtOnce(job, send) {
+    return this.#idleDraft(job.bucket, EMPTY_BYTES)?.addJob(job, send, this.link.channel) === null;
+  }
+  async ask(request, type) {
+    return this.inOrder(() => this.link.reply(request, type));
+  }
+  begin() {
+    return this.inOrder(() => this.link.begin());
+  }
+  confirmEachRead() {
+    const { link } = this;
+    link.confirmsEachRead = true;
+    if (!link.mustConfirm)
+      return null;
+    return this.#isClosed ? link.confirm() : this.inOrder(() => link.confirm());
+  }
+  close(hasReturned) {
+    const { draft, hasBegun } = this.link;
+    const reachesNode = hasBegun || draft !== null && (draft.mark !== null || hasReturned && draft.hasWrites);
+    if (!reachesNode && this.#stepCount === 0)
+      this.begin();
+    this.#isClosed = true;
+    this.#open = null;
+    if (!hasReturned)
+      return this.#last;
+    if (this.#stepCount === 0 && this.#openWrites === null)
+      return microtasksEnded();
+    return this.#last.then(() => Promise.all(this.#openWrites ?? [])).then(microtasksEnded);
+  }
+  inOrder(run) {
+    if (this.#isClosed)
+      throw this.link.failure ?? new InvalidArgumentError(ENDED);
+    this.#open = null;
+    this.#stepCount += 1;
+    const result = this.#last.then(run);
+    this.#last = result.then(() => this.#stepCount--, (cause) => {
+      this.#stepCount -= 1;
+      this.link.failure ??= failureFrom(cause);
+    });
+    return result;
+  }
+  #idleDraft(bucket, key) {
+    return this.#stepCount > 0 || this.#isClosed ? null : this.link.draftFor(bucket, key);
+  }
+  async#operateInOrder(bucket, operation) {
     const compared = "condition" in operation && operation.condition.kind === "value" ? operation.condition.value.length : 0;
     const byteCount = bytesOf(operation) + compared;
     let step = this.#open;
@@ -12308,111 +12745,14 @@ class TransactionAttempt {
     const place = step.operations.push(operation) - 1;
     return (await step.replies)[place];
   }
-  async ask(request, type) {
-    return this.inOrder(() => this.reply(request, type));
-  }
-  begin() {
-    return this.inOrder(async () => {
-      if (!this.#hasBegun && this.failure === null)
-        await this.reply(this.#beginning(), "done");
-    });
-  }
-  #beginning() {
-    this.#hasBegun = true;
-    return { type: "begin", ...this.head, timeoutMs: Math.min(this.#deadline.remainingMs, TRANSACTION_MS_MAX) };
-  }
-  async close(hasReturned) {
-    if (!this.#hasBegun)
-      this.begin();
-    this.#isClosed = true;
-    this.#open = null;
-    await this.#last;
-    if (!hasReturned)
-      return;
-    if (this.#openWrites.size > 0)
-      await Promise.all(this.#openWrites);
-    await microtasksEnded();
-  }
-  abort(failure) {
-    this.failure ??= failure;
-    this.send({ type: "rollback", ...this.head });
-  }
-  send(request) {
-    if (this.#hasBegun)
-      return this.#withinRate(request, this.#sendOnce(request));
-    return request.type === "rollback" ? Promise.resolve(NOTHING_BEGUN) : this.#beginWith(request);
-  }
-  async#beginWith(first) {
-    const { nodes, routes } = this.#caller;
-    const leader = nodes.forQueries(leaderFor(routes, first));
-    if (leader !== null || !nodes.has(this.#channel))
-      this.#channel = nodes.channelTo(leader, null) ?? this.#channel;
-    const begin = this.#beginning();
-    const beginning = this.#sendOnce(begin);
-    const sent = this.#sendOnce(first);
-    const begun = await this.#withinRate(begin, beginning);
-    if (begun.kind === "lost" || begun.reply.type === "error")
-      return begun;
-    const wasRepeated = begun !== await beginning;
-    return this.#withinRate(first, wasRepeated ? this.#sendOnce(first) : sent);
-  }
-  async#withinRate(request, sent) {
-    for (let outcome = await sent;; outcome = await this.#sendOnce(request)) {
-      if (outcome.kind === "lost" || outcome.reply.type !== "error" || outcome.reply.code !== "RATE_LIMITED")
-        return outcome;
-      await new Promise((resolve) => setTimeout(resolve, RATE_PAUSE_MS));
-      if (this.failure !== null)
-        return outcome;
-    }
-  }
-  #sendOnce(request) {
-    return new Promise((resolve) => {
-      this.#channel.send(request, {
-        traceparent: this.#deadline.traceparent,
-        replied: (reply) => resolve({ kind: "reply", reply }),
-        lost: (reason, wasSent) => resolve({ kind: "lost", reason, wasSent })
-      });
-    });
-  }
-  inOrder(run) {
-    if (this.#isClosed)
-      throw this.failure ?? new InvalidArgumentError(ENDED);
-    this.#open = null;
-    const result = this.#last.then(run);
-    this.#last = result.catch((cause) => {
-      this.failure ??= cause instanceof EnvelopeError ? cause : new ProtocolError(String(cause), "never", cause);
-    });
-    return result;
-  }
-  async#step(bucket, all) {
-    if (this.#open?.operations === all)
+  #step(bucket, operations) {
+    if (this.#open?.operations === operations)
       this.#open = null;
-    const replies = [];
-    while (replies.length < all.length) {
-      const operations = all.slice(replies.length);
-      const { results } = await this.reply({ type: "step", ...this.head, bucket, operations }, "results");
-      if (results.length === 0)
-        throw new ProtocolError("the node answers a step without results");
-      replies.push(...results);
-    }
-    return replies;
-  }
-  async reply(request, type) {
-    if (this.failure !== null)
-      throw this.failure;
-    const outcome = await this.#caller.openCalls.requesting(this.send(request));
-    if (outcome.kind === "lost")
-      throw nodeLost(outcome.reason);
-    if (outcome.reply.type !== "error")
-      return expected(outcome.reply, [type]);
-    throw outcome.reply.retry === "unknown" ? nodeLost(outcome.reply.message) : errorFrom(outcome.reply);
+    return this.link.operate(bucket, operations);
   }
 }
-function leaderFor(routes, request) {
-  if (!("bucket" in request))
-    return null;
-  const key = request.type === "step" ? request.operations[0]?.key : request.type === "lock" ? request.keys[0] : null;
-  return key == null ? routes.leaderOfAll(request.bucket) : routes.leaderOf(request.bucket, key);
+function failureFrom(cause) {
+  return cause instanceof EnvelopeError ? cause : new ProtocolError(String(cause), "never", cause);
 }
 function microtasksEnded() {
   if (NEXT_TICK === undefined)
@@ -12425,20 +12765,484 @@ function microtasksEnded() {
   });
   return nextTick;
 }
+var STEP_BYTES_MAX, ENDED = "the transaction has ended; await its calls inside its function", NO_STEP, NEXT_TICK, nextTick = null;
+var init_attempt = __esm(() => {
+  init_bytes();
+  init_errors();
+  init_binary_format();
+  init_errors2();
+  init_key_calls();
+  STEP_BYTES_MAX = 64 * 1024;
+  NO_STEP = Promise.resolve();
+  NEXT_TICK = Object.hasOwn(globalThis.process?.nextTick ?? {}, "clock") ? undefined : globalThis.process?.nextTick;
+});
+
+// src/core/text/integer.ts
+function parseI64(bytes, start, end) {
+  const negative = start < end && bytes[start] === MINUS;
+  const first = negative ? start + 1 : start;
+  const digits = end - first;
+  if (digits < 1 || digits > DIGITS_MAX)
+    return null;
+  if (bytes[first] === ZERO)
+    return digits === 1 && !negative ? 0n : null;
+  let small = 0;
+  let value = 0n;
+  for (let i = first;i < end; i++) {
+    const byte = bytes[i];
+    if (byte < ZERO || byte > NINE)
+      return null;
+    if (i - first < SAFE_DIGITS)
+      small = small * 10 + (byte - ZERO);
+    else
+      value = (i - first === SAFE_DIGITS ? BigInt(small) : value) * 10n + BigInt(byte - ZERO);
+  }
+  if (digits <= SAFE_DIGITS)
+    value = BigInt(small);
+  if (negative)
+    value = -value;
+  return value > I64_MAX || value < I64_MIN ? null : value;
+}
+var MINUS = 45, ZERO = 48, NINE = 57, SAFE_DIGITS = 15, DIGITS_MAX = 19, I64_MAX = 0x7fffffffffffffffn, I64_MIN;
+var init_integer = __esm(() => {
+  I64_MIN = -0x8000000000000000n;
+});
+
+// src/client/transaction/draft.ts
+class Draft {
+  mark = null;
+  reads = [];
+  mustConfirm = false;
+  #keys = [];
+  #written = [];
+  #jobs = [];
+  #byteCount = 0;
+  #callCount = 0;
+  get hasWrites() {
+    return this.#written.length + this.#jobs.length > 0;
+  }
+  get hasJobs() {
+    return this.#jobs.length > 0;
+  }
+  get isEmpty() {
+    return this.#keys.length === 0;
+  }
+  run(bucket, operation, connection) {
+    const { key } = operation;
+    if (!isPlain2(operation) || key.length > connection.limits.keyBytesMax || this.#callCount === CALLS_MAX)
+      return "node";
+    const known = this.#find(bucket, key);
+    let reply;
+    if (operation.type === "get")
+      reply = known === undefined ? "version" : valueReply(known.value);
+    else {
+      const byteCount = KEY_BYTES + key.length + (operation.type === "put" ? operation.value.length : 0);
+      reply = this.#writeNeed(bucket, key, byteCount, connection) ?? this.#write(bucket, operation, known);
+      if (typeof reply === "object")
+        this.#byteCount += byteCount;
+    }
+    if (typeof reply === "object")
+      this.#callCount += 1;
+    return reply;
+  }
+  addJob(job, send, connection) {
+    const byteCount = JOB_BYTES + job.value.length;
+    const need = this.#writeNeed(job.bucket, EMPTY_BYTES, byteCount, connection);
+    if (need !== null)
+      return need;
+    this.#byteCount += byteCount;
+    this.#jobs.push({ job, send, addedAt: job.delayMs === 0 ? 0 : performance.now() });
+    return null;
+  }
+  missingKeys(bucket, operations, start, { limits }) {
+    const keys = [];
+    let byteCount = this.#byteCount;
+    for (let i = start;i < operations.length; i++) {
+      const operation = operations[i];
+      const { key } = operation;
+      if (!isPlain2(operation) || operation.type === "put")
+        break;
+      if (this.#find(bucket, key) !== undefined || keys.some((other) => equalBytes(other, key)))
+        continue;
+      byteCount += KEY_BYTES + key.length;
+      if (this.reads.length + keys.push(key) > DRAFT_READS_MAX || byteCount > bytesMaxOf(limits))
+        return null;
+    }
+    return keys;
+  }
+  load(bucket, keys, { mark, mustConfirm, bucketId, versions }) {
+    if (versions.length !== keys.length)
+      throw new ProtocolError("the node answers a fetch with other keys");
+    this.mark = mark;
+    this.mustConfirm ||= mustConfirm;
+    for (let i = 0;i < keys.length; i++) {
+      const { high, low, expiryMs, value } = versions[i];
+      const key = keys[i];
+      this.#byteCount += KEY_BYTES + key.length;
+      this.reads.push({ bucket, bucketId, key, high, low, expiryMs });
+      this.#keys.push({ bucket, key, value: high === 0 && low === 0 ? null : value, ttlMs: null, writtenAt: 0 });
+    }
+  }
+  confirmed() {
+    this.mustConfirm = false;
+    if (this.mark !== null)
+      this.mark = { ...this.mark, isPending: false };
+  }
+  content(isCommit) {
+    const writes = this.#written.map(({ bucket, key, value, ttlMs, writtenAt }) => {
+      if (ttlMs <= 0)
+        return { bucket, key, value, ttlMs };
+      const leftMs = ttlMs - elapsedMs(writtenAt);
+      return { bucket, key, value, ttlMs: leftMs > 0 ? leftMs : isCommit ? Ttl.passed : 1 };
+    });
+    return { mark: this.mark, reads: this.reads, writes };
+  }
+  get jobs() {
+    return this.#jobs.map(dueFromNow);
+  }
+  takeJobs() {
+    const jobs = this.#jobs;
+    this.#jobs = [];
+    return jobs.map((added) => () => added.send(dueFromNow(added)));
+  }
+  locks(wasCommitting) {
+    return this.#keys.map(({ bucket, key, ttlMs }) => ({
+      bucket,
+      key,
+      isExclusive: ttlMs !== null || !wasCommitting
+    }));
+  }
+  #writeNeed(bucket, key, byteCount, { limits, permits }) {
+    const isFull = this.#written.length + this.#jobs.length === DRAFT_WRITES_MAX;
+    if (isFull || this.#byteCount + byteCount > bytesMaxOf(limits))
+      return "node";
+    const state = permits?.stateOf(bucket, key) ?? "refused";
+    return state === "permitted" ? null : state === "unknown" ? "permit" : "node";
+  }
+  #write(bucket, operation, known) {
+    if (operation.type === "put") {
+      const { key, value, expiry } = operation;
+      const entry = known ?? { bucket, key, value, ttlMs: null, writtenAt: 0 };
+      if (known === undefined)
+        this.#keys.push(entry);
+      if (expiry.kind === "ttl")
+        entry.writtenAt = performance.now();
+      this.#set(entry, value, expiry.kind === "ttl" ? expiry.ms : Ttl.none);
+      return DONE2;
+    }
+    if (known === undefined)
+      return "version";
+    const { value } = known;
+    if (operation.type === "delete") {
+      if (value !== null)
+        this.#set(known, null, Ttl.none);
+      return { type: "flag", value: value !== null };
+    }
+    const old = value === null ? 0n : parseI64(value, 0, value.length);
+    const sum = old === null ? null : old + operation.by;
+    if (sum === null || sum > I64_MAX || sum < I64_MIN)
+      return "node";
+    this.#set(known, encodeText(String(sum)), known.ttlMs ?? Ttl.kept);
+    return { type: "integer", value: sum };
+  }
+  #set(entry, value, ttlMs) {
+    if (entry.ttlMs === null)
+      this.#written.push(entry);
+    entry.value = value;
+    entry.ttlMs = ttlMs;
+  }
+  #find(bucket, key) {
+    for (const one of this.#keys)
+      if (one.bucket === bucket && equalBytes(one.key, key))
+        return one;
+    return;
+  }
+}
+function isPlain2(operation) {
+  if (operation.type === "get")
+    return !operation.versioned;
+  if (operation.type === "increment")
+    return operation.expiry === undefined;
+  if (operation.type !== "put" && operation.type !== "delete")
+    return false;
+  if (operation.condition.kind !== "always" || operation.returnOld)
+    return false;
+  if (operation.type === "delete" || operation.expiry.kind === "none")
+    return true;
+  return operation.expiry.kind === "ttl" && operation.expiry.ms > 0 && operation.expiry.ms <= DRAFT_TTL_MS_MAX;
+}
+function valueReply(value) {
+  return value === null ? ABSENT2 : { type: "value", value: value.slice(), expiryMs: 0, version: 0n };
+}
+function bytesMaxOf({ valueBytesMax }) {
+  return Math.min(DRAFT_BYTES_MAX, valueBytesMax / 2);
+}
+function dueFromNow({ job, addedAt }) {
+  return job.delayMs === 0 ? job : { ...job, delayMs: Math.max(0, job.delayMs - elapsedMs(addedAt)) };
+}
+function elapsedMs(since) {
+  return Math.floor(performance.now() - since);
+}
+var CALLS_MAX = 256, KEY_BYTES = 256, JOB_BYTES = 2048, DONE2, ABSENT2;
+var init_draft = __esm(() => {
+  init_bytes();
+  init_integer();
+  init_draft_format();
+  init_codec();
+  init_errors2();
+  DONE2 = { type: "done", durability: "sync" };
+  ABSENT2 = { type: "absent" };
+});
+
+// src/client/transaction/attempt-link.ts
+class AttemptLink {
+  transaction;
+  failure = null;
+  channel;
+  hasBegun = false;
+  confirmsEachRead = false;
+  isRepeated;
+  #caller;
+  #deadline;
+  #calls;
+  #locks;
+  #draft;
+  #isRouted;
+  #isCommitting = false;
+  #wasOutrun = false;
+  constructor(caller, channel, transaction, deadline, last) {
+    this.#caller = caller;
+    this.#calls = caller.openCalls.enclosing;
+    this.#deadline = deadline;
+    this.channel = channel;
+    this.transaction = transaction;
+    this.isRepeated = last !== null;
+    this.#isRouted = last !== null;
+    const isDraft = channel.permits !== null && (last === null || last.#wasOutrun && !last.isRepeated);
+    this.#draft = isDraft ? new Draft : null;
+    const isContended = last?.channel === channel && CONTENTION.has(last.failure.code);
+    this.#locks = isContended ? last.#draft?.locks(last.#isCommitting) : undefined;
+  }
+  get draft() {
+    return this.hasBegun || this.failure !== null ? null : this.#draft;
+  }
+  get mustConfirm() {
+    return this.#draft?.mustConfirm === true;
+  }
+  draftFor(bucket, key) {
+    if (!this.#isRouted)
+      this.#route(this.#caller.routes.leaderOf(bucket, key));
+    return this.draft;
+  }
+  async operate(bucket, all) {
+    const replies = [];
+    while (replies.length < all.length) {
+      const operation = all[replies.length];
+      const draft = this.draftFor(bucket, operation.key);
+      const outcome = draft?.run(bucket, operation, this.channel) ?? "node";
+      if (typeof outcome === "object")
+        replies.push(outcome);
+      else if (outcome === "node")
+        break;
+      else if (outcome === "permit") {
+        if (!await this.#askPermit(bucket, operation.key))
+          break;
+      } else {
+        const keys = draft.missingKeys(bucket, all, replies.length, this.channel);
+        if (keys === null || !this.#mayServe(draft, bucket, keys))
+          break;
+        const reply = replyIn(await this.#fetch(draft, bucket, keys), ["fetched", "declined"]);
+        if (reply.type === "declined")
+          break;
+        draft.load(bucket, keys, reply);
+        if (this.confirmsEachRead && this.mustConfirm)
+          await this.confirm();
+      }
+    }
+    while (replies.length < all.length) {
+      const { transaction } = this;
+      const operations = all.slice(replies.length);
+      const { results } = await this.reply({ type: "step", deadlineMs: 0, transaction, bucket, operations }, "results");
+      if (results.length === 0)
+        throw new ProtocolError("the node answers a step without results");
+      replies.push(...results);
+    }
+    return replies;
+  }
+  async addToDraft(job, send) {
+    let need = this.draftFor(job.bucket, EMPTY_BYTES)?.addJob(job, send, this.channel);
+    if (need === "permit" && await this.#askPermit(job.bucket, EMPTY_BYTES))
+      need = this.draft?.addJob(job, send, this.channel);
+    return need === null;
+  }
+  async reply(request, type) {
+    if (this.draft?.hasJobs === true)
+      await this.begin();
+    if (this.failure !== null)
+      throw this.failure;
+    return replyIn(await (this.hasBegun ? this.#transmit(request) : this.#beginWith(request)), [type]);
+  }
+  async begin() {
+    for (const send of this.draft?.takeJobs() ?? [])
+      await send();
+    if (!this.hasBegun && this.failure === null)
+      await this.reply(this.#beginning(), "done");
+  }
+  commit(once) {
+    const { draft, transaction } = this;
+    assert(this.failure === null, "an attempt that has failed does not commit");
+    this.#isCommitting = true;
+    if (draft === null) {
+      const commit = { type: "commit", deadlineMs: 0, transaction, once };
+      return this.hasBegun ? this.#transmit(commit) : this.#beginWith(commit);
+    }
+    const content = draft.content(true);
+    const timeoutMs = this.#timeoutMs;
+    const { jobs } = draft;
+    return this.#transmit({ type: "submit", deadlineMs: 0, transaction, timeoutMs, once, draft: content, jobs });
+  }
+  committed() {
+    this.#draft = null;
+  }
+  rollBack() {
+    const { transaction } = this;
+    if (!this.#isRouted)
+      return Promise.resolve(NOTHING_SENT);
+    return this.#transmit({ type: "rollback", deadlineMs: 0, transaction });
+  }
+  async confirm() {
+    const { transaction } = this;
+    const draft = this.#draft;
+    if (draft?.mustConfirm !== true)
+      return;
+    replyIn(await this.#transmit({ type: "confirm", deadlineMs: 0, transaction, mark: draft.mark }), ["done"]);
+    draft.confirmed();
+  }
+  get #timeoutMs() {
+    return Math.min(this.#deadline.remainingMs, TRANSACTION_MS_MAX);
+  }
+  #route(wanted) {
+    const { nodes } = this.#caller;
+    const leader = nodes.forQueries(wanted);
+    this.#isRouted = true;
+    if (leader !== null || !nodes.has(this.channel))
+      this.channel = nodes.channelTo(leader, null) ?? this.channel;
+    if (this.channel.permits === null)
+      this.#draft = null;
+  }
+  async#askPermit(bucket, key) {
+    const { permits } = this.channel;
+    const outcome = await this.#transmit({ type: "permit", deadlineMs: 0, bucket, key });
+    const reply = replyIn(outcome, ["permitted", "declined"]);
+    permits?.learn(bucket, key, reply.type === "permitted" ? reply.prefixBytes : null);
+    return reply.type === "permitted";
+  }
+  #fetch({ mark, reads }, bucket, keys) {
+    const { transaction } = this;
+    const locks = (mark === null ? this.#locks : undefined) ?? NO_LOCKS;
+    return this.#transmit({
+      type: "fetch",
+      deadlineMs: this.#timeoutMs,
+      transaction,
+      mark,
+      reads,
+      bucket,
+      keys,
+      locks
+    });
+  }
+  #mayServe({ mark }, bucket, keys) {
+    const { routes } = this.#caller;
+    const { node } = this.channel;
+    let shard = mark?.shard ?? null;
+    for (const key of keys) {
+      const own = routes.shardOf(bucket, key);
+      shard ??= own;
+      if (own !== null && own !== shard)
+        return false;
+    }
+    return shard === null || (routes.leaderOfShard(shard) ?? node) === node;
+  }
+  #beginning() {
+    const { transaction } = this;
+    const draft = this.#draft?.isEmpty === false ? this.#draft.content(false) : undefined;
+    const locks = this.#draft === null ? this.#locks : undefined;
+    this.hasBegun = true;
+    this.#isRouted = true;
+    return { type: "begin", deadlineMs: 0, transaction, timeoutMs: this.#timeoutMs, draft, locks };
+  }
+  async#beginWith(first) {
+    if (!this.#isRouted)
+      this.#route(leaderFor(this.#caller.routes, first));
+    let wasRepeated = false;
+    const beginning = this.#transmit(this.#beginning(), () => wasRepeated = true);
+    const sent = this.#transmit(first, () => false);
+    const begun = await beginning;
+    if (begun.kind === "lost" || begun.reply.type === "error")
+      return begun;
+    this.#draft = null;
+    const outcome = await sent;
+    return wasRepeated || isOverRate(outcome) ? this.#transmit(first) : outcome;
+  }
+  #transmit(request, mayRepeat) {
+    countRequest(this.#calls, 1);
+    return new Promise((resolve) => this.#send(request, resolve, mayRepeat));
+  }
+  #send(request, resolve, mayRepeat) {
+    const end = (outcome) => {
+      countRequest(this.#calls, -1);
+      resolve(outcome);
+    };
+    this.channel.send(request, {
+      traceparent: this.#deadline.traceparent,
+      replied: (reply) => {
+        const outcome = { kind: "reply", reply };
+        if (reply.type === "outrun")
+          this.#wasOutrun = true;
+        if (!isOverRate(outcome) || mayRepeat?.() === false)
+          return end(reply.type === "outrun" ? CONFLICT : outcome);
+        setTimeout(() => this.failure === null ? this.#send(request, resolve) : end(outcome), RATE_PAUSE_MS);
+      },
+      lost: (reason, wasSent) => end({ kind: "lost", reason, wasSent })
+    });
+  }
+}
+function isOverRate(outcome) {
+  return outcome.kind === "reply" && outcome.reply.type === "error" && outcome.reply.code === "RATE_LIMITED";
+}
+function replyIn(outcome, types) {
+  if (outcome.kind === "lost")
+    throw nodeLost(outcome.reason);
+  if (outcome.reply.type !== "error")
+    return expected(outcome.reply, types);
+  throw outcome.reply.retry === "unknown" ? nodeLost(outcome.reply.message) : errorFrom(outcome.reply);
+}
+function leaderFor(routes, request) {
+  if (!("bucket" in request))
+    return null;
+  const key = request.type === "lock" ? request.keys[0] : undefined;
+  return key === undefined ? routes.leaderOfAll(request.bucket) : routes.leaderOf(request.bucket, key);
+}
 function nodeLost(reason) {
   return new UnavailableError(`the transaction has lost its node (${reason}); nothing was done`);
 }
-var STEP_BYTES_MAX, RATE_PAUSE_MS = 50, ENDED = "the transaction has ended; await its calls inside its function", NOTHING_BEGUN, NEXT_TICK, nextTick = null;
-var init_attempt = __esm(() => {
-  init_errors();
+var CONTENTION, RATE_PAUSE_MS = 50, NO_LOCKS, NOTHING_SENT, CONFLICT;
+var init_attempt_link = __esm(() => {
+  init_assert();
+  init_bytes();
   init_binary_format();
-  init_retrying_caller();
   init_errors2();
-  init_key_calls();
+  init_open_calls();
   init_retry_policy();
-  STEP_BYTES_MAX = 64 * 1024;
-  NOTHING_BEGUN = { kind: "reply", reply: { type: "done", durability: "sync" } };
-  NEXT_TICK = Object.hasOwn(globalThis.process?.nextTick ?? {}, "clock") ? undefined : globalThis.process?.nextTick;
+  init_retrying_caller();
+  init_draft();
+  CONTENTION = new Set(["CONFLICT", "DEADLOCK"]);
+  NO_LOCKS = [];
+  NOTHING_SENT = { kind: "reply", reply: { type: "done", durability: "sync" } };
+  CONFLICT = {
+    kind: "reply",
+    reply: { type: "error", code: "CONFLICT", message: CHANGED_MESSAGE, retry: "decide" }
+  };
 });
 
 // src/client/transaction/attempt-queue.ts
@@ -12451,18 +13255,29 @@ class AttemptQueue {
   }
   async add(value, options = {}) {
     checkOptions("queue.add", options);
-    const { values, attempts = 0 } = this.#calls;
-    const { transaction } = this.#attempt.head;
-    const head = newJobHead(options);
+    const { values, bucket, nameBytes: queue, attempts = 0 } = this.#calls;
+    const { name, id, isIdChosen, atMs, delayMs, order } = newJobHead(options);
     const encoded = values.encode(value);
-    const send = (stored) => {
-      const jobs = [{ ...head, value: stored }];
-      return this.#ask({ type: "addJobs", once: null, transaction, attempts, jobs }, "jobs", () => {
-        return;
-      });
-    };
-    const { flags } = await (encoded instanceof Promise ? this.#attempt.writing(() => encoded.then(send)) : send(encoded));
-    return flags[0] ? head.name : null;
+    const add = (stored) => this.#add({ bucket, queue, attempts, id, atMs, delayMs, order, value: stored }, isIdChosen);
+    const adding = encoded instanceof Promise ? this.#attempt.writing(() => encoded.then(add)) : add(encoded);
+    return adding === true || await adding ? name : null;
+  }
+  #add(job, isIdChosen) {
+    const calls = this.#calls;
+    const attempt = this.#attempt;
+    attempt.noteWrite(calls.bucket);
+    const send = (due) => this.#send(due, isIdChosen);
+    if (isIdChosen)
+      return attempt.inOrder(() => send(job));
+    if (calls.hasBucket && attempt.addAtOnce(job, send))
+      return true;
+    return attempt.inOrder(async () => await calls.inBucket({}, () => attempt.link.addToDraft(job, send)) || send(job));
+  }
+  async#send({ attempts, id, atMs, delayMs, order, value }, isIdChosen) {
+    const job = { id, isIdChosen, atMs, delayMs, order, value };
+    const { transaction } = this.#attempt.head;
+    const { flags } = await this.#reply({ type: "addJobs", once: null, transaction, attempts, jobs: [job] }, "jobs");
+    return flags[0];
   }
   async finish(job, unwanted) {
     refuseOptions("finish", unwanted);
@@ -12476,7 +13291,9 @@ class AttemptQueue {
       });
     const { transaction } = attempt.head;
     const fields = { type: "finishJob", transaction, id: lease.taken.id, token: lease.token };
-    const asked = this.#ask(fields, "flag", ({ value }) => {
+    attempt.noteWrite(this.#calls.bucket);
+    const asked = attempt.inOrder(async () => {
+      const { value } = await this.#reply(fields, "flag");
       if (!value || lease.state !== "held")
         throw lease.lostError();
     });
@@ -12488,15 +13305,9 @@ class AttemptQueue {
     });
     await asked;
   }
-  #ask(fields, type, check) {
+  #reply(fields, type) {
     const calls = this.#calls;
-    const attempt = this.#attempt;
-    attempt.noteWrite(calls.bucket);
-    return attempt.inOrder(async () => {
-      const reply = await calls.inBucket({}, () => attempt.reply(calls.request(fields, 0), type));
-      check(reply);
-      return reply;
-    });
+    return calls.inBucket({}, () => this.#attempt.link.reply(calls.request(fields, 0), type));
   }
 }
 var init_attempt_queue = __esm(() => {
@@ -12511,7 +13322,7 @@ class AttemptView {
   attempt;
   #caller;
   #run;
-  #buckets = new Set;
+  #only;
   constructor(caller, run, attempt) {
     this.#caller = caller;
     this.#run = run;
@@ -12521,7 +13332,7 @@ class AttemptView {
     checkOptions(bucket instanceof TypedBucket ? "a handle in a transaction" : "tx.bucket", options);
     const values = bucket instanceof TypedBucket ? TypedBucket.valuesOf(bucket) : new Values(options);
     const name = nameOf(bucket);
-    this.#buckets.add(name);
+    this.#only = (this.#only ?? name) === name && this.#only !== null ? name : null;
     return new AttemptBucket(new AttemptCalls(this.#caller, name, this.#run), values);
   }
   queue(queue, options = {}) {
@@ -12534,13 +13345,15 @@ class AttemptView {
     return this.#caller.outerCalls.outside(async () => {
       if (typeof work !== "function")
         throw new InvalidArgumentError("outside takes a function: tx.outside(() => …)");
+      const confirming = this.#run.confirmEachRead();
+      if (confirming !== null)
+        await confirming;
       return await work();
     });
   }
   async lock(keys, options = {}) {
     checkOptions("lock", options);
-    const [only] = this.#buckets.size === 1 ? this.#buckets : [];
-    const named = options.bucket ?? only;
+    const named = options.bucket ?? this.#only ?? undefined;
     if (named === undefined)
       throw new InvalidArgumentError("name the bucket of the keys: tx.lock(keys, { bucket })");
     const lock = { type: "lock", ...this.#run.head, bucket: nameOf(named), isShared: options.shared === true };
@@ -12597,7 +13410,8 @@ var init_attempt_view = __esm(() => {
       return this.attempt.writing(steps);
     }
     async read(operation, _options, ...types) {
-      const reply = await this.attempt.operate(this.bucket, operation);
+      const outcome = this.attempt.operate(this.bucket, operation);
+      const reply = outcome instanceof Promise ? await outcome : outcome;
       if (reply.type === "error")
         throw locatedConflict(errorFrom(reply), operation.key, null);
       return expected(reply, types);
@@ -12619,7 +13433,7 @@ var init_attempt_view = __esm(() => {
     async query(fields, _options, type) {
       const { attempt, bucket } = this;
       const request = { ...fields, ...attempt.head, bucket, type: `${fields.type}In` };
-      return attempt.inOrder(() => attempt.reply(request, type));
+      return attempt.ask(request, type);
     }
     requirePresent() {
       throw new InvalidArgumentError("a transaction has no nearest, verified reads, proofs or lists of records");
@@ -12634,7 +13448,7 @@ var init_attempt_view = __esm(() => {
 async function commit(caller, attempt, deadline) {
   if (!caller.settings.exactlyOnce)
     return send(attempt, null, deadline);
-  const claim = await caller.sessions.acquire(deadline);
+  const claim = caller.sessions.claim() ?? await caller.openCalls.requesting(caller.sessions.acquire(deadline));
   if (claim === null)
     return caller.sessions.lateError(deadline);
   if (claim instanceof Error)
@@ -12644,7 +13458,7 @@ async function commit(caller, attempt, deadline) {
     if (error?.retry !== "unknown" || deadline.over !== null)
       return error;
     if (error.code !== "SESSION_GONE")
-      return await settle(caller, attempt.channel.node, claim, error, deadline);
+      return await settle(caller, attempt.link.channel.node, claim, error, deadline);
     caller.sessions.gone(claim.session);
     return new UnavailableError("the session had ended; nothing was done");
   } finally {
@@ -12654,16 +13468,24 @@ async function commit(caller, attempt, deadline) {
 async function send(attempt, claim, deadline) {
   if (deadline.over !== null)
     return deadlineError(deadline, false, null);
-  if (attempt.lateWrite !== null)
-    return attempt.lateWrite;
-  const sent = attempt.send({ type: "commit", ...attempt.head, once: claim?.once ?? null });
+  if (deadline.remainingMs === 1)
+    return new AbortedError("the transaction ran out of time; nothing was done");
+  const failure = attempt.lateWrite ?? attempt.link.failure;
+  if (failure !== null)
+    return failure;
+  const sent = attempt.link.commit(claim?.once ?? null);
   const outcome = await deadline.race(sent) ?? await lateOutcome(sent, deadline);
   if (outcome instanceof EnvelopeError)
     return outcome;
   if (outcome.kind === "lost")
     return outcome.wasSent ? lostError(outcome.reason) : nodeLost(outcome.reason);
-  const reply = expected(outcome.reply, ["done", "error"]);
-  return reply.type === "error" ? errorFrom(reply) : null;
+  const reply = expected(outcome.reply, ["done", "error", "declined"]);
+  if (reply.type !== "declined")
+    return reply.type === "error" ? errorFrom(reply) : null;
+  const refusal = await deadline.race(attempt.link.begin().then(() => {
+    return;
+  }, failureFrom));
+  return refusal ?? send(attempt, claim, deadline);
 }
 async function lateOutcome(sent, deadline) {
   const grace = new CallDeadline(WITHDRAWAL_MS, deadline.signal);
@@ -12696,6 +13518,7 @@ var init_commit = __esm(() => {
   init_call_deadline();
   init_retry_policy();
   init_attempt();
+  init_attempt_link();
 });
 
 // src/client/transaction/transactions.ts
@@ -12730,28 +13553,33 @@ class Transactions {
     }
   }
   async#repeat(work, deadline) {
-    const { openCalls } = this.#caller;
+    const caller = this.#caller;
     const number = ++this.#lastNumber;
-    let channel = null;
+    let failed = null;
     let last = null;
     let starved = null;
     let outages = 0;
     let runs = 0;
     while (deadline.over === null) {
-      if (this.#caller.isClosed)
-        throw this.#caller.closedError();
+      if (caller.isClosed)
+        throw caller.closedError();
+      let channel = failed?.channel ?? null;
       if (channel === null || last === null || !CONTENTION.has(last.code))
-        channel = await this.#caller.channel(null, channel, deadline);
-      const attempt = new TransactionAttempt(this.#caller, channel, number, deadline);
-      openCalls.onAbandoned(() => attempt.abort(this.#caller.closedError()));
-      const run = () => work(new AttemptView(this.#caller, attempt, ++runs));
-      const ending = await this.#attempt(attempt, run, last !== null, deadline);
-      channel = attempt.channel;
-      if ("value" in ending && attempt.hasWritten)
+        channel = caller.nodes.channelTo(null, channel) ?? await caller.channel(null, channel, deadline);
+      const link = new AttemptLink(caller, channel, number, deadline, failed);
+      const attempt = new TransactionAttempt(link);
+      caller.openCalls.onAbandoned(() => {
+        link.failure ??= caller.closedError();
+        link.rollBack();
+      });
+      const run = () => work(new AttemptView(caller, attempt, ++runs));
+      const ending = await this.#attempt(attempt, run, deadline);
+      failed = link;
+      if ("value" in ending && attempt.needsCommit)
         return ending.value;
       const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && deadline.over === null;
-      if (!isContended)
-        await deadline.race(attempt.send({ type: "rollback", ...attempt.head }));
+      if (!isContended && (link.hasBegun || ("failure" in ending)))
+        await deadline.race(link.rollBack());
       if ("value" in ending)
         return ending.value;
       if ("thrown" in ending)
@@ -12764,41 +13592,61 @@ class Transactions {
           last = failure.cause;
         break;
       }
-      if (!isContended && (!OUTAGE.has(failure.code) || failure.retry === "never"))
+      if (isFinal(failure))
         throw failure;
       if (failure.code !== "ABORTED" || last === null)
         last = failure;
       if (failure.message.startsWith(STARVED_BY_WRITES))
         starved = failure;
       if (!isContended)
-        await deadline.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
+        await deadline.sleep(Math.max(1, caller.nodes.pauseMs(outages++)));
     }
     throw tooLate(deadline, starved ?? last);
   }
-  async#attempt(attempt, work, isRepeated, deadline) {
+  async#attempt(attempt, work, deadline) {
+    const { link } = attempt;
     const { outerCalls } = this.#caller;
     const outerReads = new Set;
     const endGuard = () => outerCalls.end(outerReads);
-    const ending = await deadline.race(call(attempt, () => outerCalls.guard(outerReads, work), isRepeated, endGuard));
+    const ending = await deadline.race(call(attempt, () => outerCalls.guard(outerReads, work), endGuard));
     endGuard();
+    let isCommitted = false;
     if (ending === null)
-      attempt.failure = tooLate(deadline, null);
+      link.failure = tooLate(deadline, null);
     else if ("value" in ending) {
-      attempt.failure ??= attempt.lateWrite ?? uncheckedRead(outerReads, attempt);
-      if (attempt.failure === null && attempt.hasWritten)
-        attempt.failure = await this.#caller.openCalls.requesting(commit(this.#caller, attempt, deadline));
+      link.failure ??= attempt.lateWrite ?? uncheckedRead(outerReads, attempt);
+      if (link.failure === null && attempt.needsCommit) {
+        link.failure = await commit(this.#caller, attempt, deadline);
+        isCommitted = link.failure === null;
+      }
+    }
+    if (isCommitted)
+      link.committed();
+    const isRefused = ending !== null && link.failure !== null && isFinal(link.failure);
+    if (isRefused)
+      link.channel.permits?.clear();
+    if (link.mustConfirm && (link.failure === null || isRefused && link.failure.retry !== "unknown")) {
+      const doubt = await deadline.race(link.confirm().then(() => {
+        return;
+      }, failureFrom));
+      if (doubt !== undefined)
+        link.failure = doubt ?? tooLate(deadline, null);
     }
     for (const tell of attempt.onEnd)
-      tell(attempt.failure === null && "value" in ending);
-    return attempt.failure === null ? ending : { failure: attempt.failure };
+      tell(isCommitted);
+    return link.failure === null ? ending : { failure: link.failure };
   }
 }
-async function call(attempt, work, isRepeated, onEnd) {
+function isFinal({ code, retry }) {
+  return !CONTENTION.has(code) && (!OUTAGE.has(code) || retry === "never");
+}
+async function call(attempt, work, onEnd) {
+  const { link } = attempt;
   let hasThrown = false;
   try {
-    if (isRepeated)
+    if (link.isRepeated && link.draft === null)
       await attempt.begin();
-    return attempt.failure === null ? { value: await work() } : { failure: attempt.failure };
+    return link.failure === null ? { value: await work() } : { failure: link.failure };
   } catch (thrown) {
     hasThrown = true;
     return { thrown };
@@ -12809,7 +13657,7 @@ async function call(attempt, work, isRepeated, onEnd) {
 }
 function uncheckedRead(outerReads, { writtenBuckets }) {
   for (const bucket of outerReads)
-    if (writtenBuckets.has(bucket))
+    if (writtenBuckets.includes(bucket))
       return new InvalidArgumentError(`a transaction writes to the bucket "${bucket}", which its function reads through db, so it could undo another write; read through tx.bucket(…), or wrap the read or its whole loop in tx.outside(() => …); nothing was done`);
   return null;
 }
@@ -12822,7 +13670,7 @@ function tooLate({ over, signal, timeoutMs }, last) {
   const message = `the transaction did not end within ${timeoutMs} ms${why}; nothing was done`;
   return new DeadlineExceededError(message, "safe", last ?? undefined);
 }
-var CONTENTION, OUTAGE;
+var OUTAGE;
 var init_transactions = __esm(() => {
   init_errors();
   init_binary_format();
@@ -12830,9 +13678,9 @@ var init_transactions = __esm(() => {
   init_errors2();
   init_known_options();
   init_attempt();
+  init_attempt_link();
   init_attempt_view();
   init_commit();
-  CONTENTION = new Set(["CONFLICT", "DEADLOCK"]);
   OUTAGE = new Set([
     "UNAVAILABLE",
     "OVERLOADED",
