@@ -132,6 +132,10 @@ export class DraftAttempts implements Drafts {
     };
   }
 
+  hasTurn(number: number): boolean {
+    return this.#turns.has(number);
+  }
+
   endReads(number: number): void {
     const turn = this.#turns.get(number);
     for (const name of turn?.keys.keys() ?? []) turn!.turns.noteRead(name);
