@@ -21,6 +21,8 @@ export const FRAME = {
   commit: 21,
   settle: 23,
   watch: 33,
+  fetch: 102,
+  submit: 103,
   welcome: 129,
   topology: 141,
   document: 161,

@@ -22,6 +22,9 @@ export interface Scenario {
 
 const KILL_COUNT = SCALE === "full" ? 2 : 1;
 const COUNT_PER_KILL = SCALE === "full" ? 5_000 : 2_000;
+/** The requests of an open transaction, and those of a draft. */
+const READS: number[] = [FRAME.step, FRAME.fetch];
+const COMMITS: number[] = [FRAME.commit, FRAME.submit];
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 const sorted = (numbers: number[]): number[] => numbers.toSorted((a, b) => a - b);
@@ -36,10 +39,10 @@ async function behindProxy(call: Call, stage: Stage, hasSites = false): Promise<
   return proxy;
 }
 
-/** Closes the connection instead of delivering the next reply to a request of this type. */
-function cutOnce(proxy: ClusterProxy, type: number): void {
+/** Closes the connection instead of delivering the next reply to a request of one of these types. */
+function cutOnce(proxy: ClusterProxy, ...types: number[]): void {
   proxy.onReply = (request) => {
-    if (request.type !== type) return "pass";
+    if (!types.includes(request.type)) return "pass";
     proxy.onReply = () => "pass";
     return "cut";
   };
@@ -184,8 +187,9 @@ function avoidsSilentLeader(op: string): Scenario {
       proxy.requests.length = 0;
       await until(() => hasGot(FRAME.ping));
       await call(op, QUERIES[op] ?? { steps: [{ op: "get", bucket, key: "k" }] });
-      const type = FRAME[op] ?? FRAME.begin;
-      assert.ok(!proxy.requests.some((one) => one.wasDropped && one.type === type), "the silent leader got the call");
+      const types = op in FRAME ? [FRAME[op]] : [FRAME.begin, ...READS];
+      const wasSent = proxy.requests.some((one) => one.wasDropped && types.includes(one.type));
+      assert.ok(!wasSent, "the silent leader got the call");
       await call("close");
     },
   };
@@ -253,7 +257,7 @@ export const SCENARIOS: readonly Scenario[] = [
       nameLeaders(proxy, [2, 2, 2], 1);
       await hear(call, proxy, [0, 1, 2]);
       proxy.refusal = ["UNKNOWN_OUTCOME", "the leader is cut off", 2];
-      proxy.refuses = ({ type }) => type === FRAME.commit;
+      proxy.refuses = ({ type }) => COMMITS.includes(type);
       const steps = [{ op: "increment", bucket, key: "n", by: "1" }];
       const nodes = await nodesOf(call, proxy, "transaction", { steps, ok: { attempts: 1 } }, FRAME.settle);
       assert.deepEqual(
@@ -362,7 +366,7 @@ export const SCENARIOS: readonly Scenario[] = [
       for (const [before, refusal] of refusals.entries()) {
         let count = 0;
         proxy.refusal = refusal;
-        proxy.refuses = ({ type }) => type === FRAME.step && count++ === 0;
+        proxy.refuses = ({ type }) => READS.includes(type) && count++ === 0;
         await call("transaction", { steps, ok: { attempts: 2, results: [String(before + 1)] } });
       }
       await call("close");
@@ -376,7 +380,7 @@ export const SCENARIOS: readonly Scenario[] = [
       await call("increment", { key: "n", by: "1", ok: "1" });
       cutOnce(proxy, FRAME.operation);
       await call("put", { key: "new", value: 1, ifAbsent: true });
-      cutOnce(proxy, FRAME.commit);
+      cutOnce(proxy, ...COMMITS);
       const steps = [{ op: "increment", bucket, key: "n", by: "1" }];
       await call("transaction", { steps, ok: { attempts: 1, results: ["2"] } });
       cutOnce(proxy, FRAME.operation);

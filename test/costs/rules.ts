@@ -1,12 +1,12 @@
 /** Judges costs by their record, by the three rules, and by the limits of single cells. It does no I/O. */
 import {
-  type Cell,
   CELLS,
+  type Cell,
   CLIENTS,
   type Cost,
   type Costs,
-  LARGE_NODE,
   isUsual,
+  LARGE_NODE,
   MEASURES,
   type Measure,
   nameOf,
@@ -58,8 +58,8 @@ export function briefCells(record: Costs): Cell[] {
     if (cost === undefined || baseline === undefined || cost === baseline) return false;
     return !MEASURES.some((measure) => isMuchMore(cost, baseline, measure) || isMuchMore(baseline, cost, measure));
   };
-  let repeatCount = 0;
-  return CELLS.filter((cell) => !repeats(cell) || repeatCount++ % REPEATS_STRIDE === 0);
+  const bySetUp = Map.groupBy(CELLS.filter(repeats), ({ setUp }) => setUp);
+  return CELLS.filter((cell) => !repeats(cell) || bySetUp.get(cell.setUp)!.indexOf(cell) % REPEATS_STRIDE === 0);
 }
 
 function breaksRule(costs: Costs, cell: Cell, measure: Measure): boolean | undefined {

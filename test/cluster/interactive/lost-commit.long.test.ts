@@ -1,7 +1,7 @@
 /** A commit whose answer is lost takes effect exactly once, whenever it reaches the node. */
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
-import { connect } from "../../../src/client.ts";
 import { SocketChannel } from "../../../src/client/transport/socket-channel.ts";
+import { connect } from "../../../src/client.ts";
 import { Dispatcher } from "../../../src/cluster/routing/dispatcher.ts";
 import { open } from "../../../src/embedded.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
@@ -23,7 +23,7 @@ function loseCommit(arrival: Arrival): Disposable {
   const { send } = SocketChannel.prototype;
   let deliver: ((then: () => void) => void) | null = null;
   const spy = spyOn(SocketChannel.prototype, "send").mockImplementation(function (this: SocketChannel, request, sink) {
-    if (request.type === "commit" && deliver === null) {
+    if (["commit", "submit"].includes(request.type) && deliver === null) {
       deliver = (then) => void send.call(this, request, { replied: then, lost: then });
       (arrival === "before" ? deliver : queueMicrotask)(() => sink.lost("cut", true));
       return 0;
