@@ -39,8 +39,10 @@ import type { NewJob } from "./queue-format.ts";
 /** Each fetch checks all earlier reads again, so the work is quadratic. */
 export const DRAFT_READS_MAX = 16;
 export const DRAFT_WRITES_MAX = 64;
-/** The limit of a draft's writes, and of the values in one reply. */
+/** The limit of a draft's keys and writes. */
 export const DRAFT_BYTES_MAX = 256 * 1024;
+/** The limit of the values in one reply. A longer reply would have to wait for the node's memory. */
+export const FETCHED_BYTES_MAX = 60 * 1024;
 /** The values of `ttlMs` that are no time. `kept` is the expiry of the version that was read. */
 export const Ttl = { none: 0, kept: -1, passed: -2 } as const;
 export const DRAFT_TTL_MS_MAX = 2 ** 50;

@@ -2,6 +2,7 @@
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import type { KeyOperation } from "../../src/wire/binary-messages.ts";
 import type { BinaryRequest, RequestOf } from "../../src/wire/binary-request-format.ts";
+import { DRAFT_READS_MAX } from "../../src/wire/draft-format.ts";
 import { packVector } from "../../src/wire/find-request-format.ts";
 import { JOBS_MAX, LEASE_TOKEN_BYTES } from "../../src/wire/queue-format.ts";
 import type { Examples } from "./claims.ts";
@@ -200,10 +201,12 @@ export function requestExamples(shape: Pick<Shape, "bucket" | "keys" | "since">)
       ...(["cancelMove", "cancelGrowth", "growthStatus"] as const).map((type) => one(type)),
       one("confirmedDropBucket", { ...NEW, isForced: true }),
       one("checkQueues", queue),
+      one("confirm", { ...transaction, mark: { shard: 0, term: 1, epoch: 0, arenaEpoch: 0, isPending: true } }),
     ],
     small: [
       operation({ type: "metadata", key, versioned: true }),
       [...begin, ...one("lock", { ...transaction, isShared: true, keys: [key] })],
+      one("permit", { key }),
       one("countAt", { at, ...range }),
       one("root", challenge),
       one("ledgerInfo", LEDGER),
@@ -251,6 +254,14 @@ export function requestExamples(shape: Pick<Shape, "bucket" | "keys" | "since">)
         ...one("step", { ...transaction, operations: [put] }),
         ...one("commit", { ...transaction, once: null }),
       ],
+      one("fetch", { ...transaction, mark: null, reads: [], keys: keys.slice(0, DRAFT_READS_MAX), locks: [] }),
+      one("submit", {
+        ...transaction,
+        timeoutMs: 600_000,
+        once: null,
+        draft: { mark: null, reads: [], writes: [{ bucket: shape.bucket, key: put.key, value: LONG, ttlMs: 0 }] },
+        jobs: [],
+      }),
       one("createIndex", { name: "second", ...query(INDEX, [utf8("doc:0000")]) }),
       one("dropIndex", { name: "second" }),
       addJob,

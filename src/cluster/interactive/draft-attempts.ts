@@ -16,7 +16,7 @@ import type { BucketKey } from "../../keys/overlay.ts";
 import { type Once, rangeOf } from "../../record/command-format.ts";
 import { type Done, errorResult, OK, type Result } from "../../record/result.ts";
 import { TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
-import { DRAFT_BYTES_MAX, type FetchRequest, type LogMark } from "../../wire/draft-format.ts";
+import { FETCHED_BYTES_MAX, type FetchRequest, type LogMark } from "../../wire/draft-format.ts";
 import { waiterOf } from "../api/request.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import { ABSENT, type KeyVersion } from "../reads/log-end.ts";
@@ -219,7 +219,7 @@ export class DraftAttempts implements Drafts {
       else if (version === "changing") isChanging = true;
       else byteCount += versions[versions.push(version) - 1]!.value.length;
     }
-    if (byteCount > DRAFT_BYTES_MAX) return answer(null);
+    if (byteCount > FETCHED_BYTES_MAX) return answer(null);
     if (isChanging || cold.length > 0) return this.#askShard(fetch, reads, cold, isChanging);
     const { keyUse } = this.#host;
     reads.group.countMemoryReads(Math.max(0, keys.length - fetch.coldCount));
@@ -271,7 +271,7 @@ function readCold(
 ): void {
   const waiter = waiterOf((result) => {
     if (result.kind === "nil") return done(ABSENT);
-    if (result.kind !== "stamped" || result.type !== undefined || result.valueBytes > DRAFT_BYTES_MAX)
+    if (result.kind !== "stamped" || result.type !== undefined || result.valueBytes > FETCHED_BYTES_MAX)
       return done(null);
     const { stampHigh: high, stampLow: low, expiryMs, value } = result;
     done({ high, low, expiryMs, value: slabCopy(value), isPending: false });
