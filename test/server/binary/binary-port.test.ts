@@ -84,6 +84,7 @@ test("a hello is welcomed with what a client has to know", async () => {
       members: [{ name: "n1", clientAddress: "", rack: "", isLeaving: false, isConnected: true }],
       leaders: [0],
       ring: { epoch: 0, buckets: [] },
+      permitEpoch: 1,
     },
   });
 });

@@ -53,7 +53,9 @@ test("every key of a batch stands for itself, and the first refusal is the last 
 });
 
 test("a scan needs a right to its prefix, and a session or a snapshot any right", () => {
+  const ofDraft = ["read accounts ann", "write accounts ann", "write journal t1"];
   const wanted: Readonly<Record<string, string[]>> = {
+    submit: [...ofDraft, "write queues *"],
     scan: ["read users user:"],
     step: ["read users user:1"],
     range: ["read users user:"],
@@ -96,7 +98,8 @@ test("a scan needs a right to its prefix, and a session or a snapshot any right"
     const { type } = request;
     if (type === "operation" || type === "batch") continue;
     if (type === "scan" && request.prefix.length === 0) continue;
-    const rights = type === "watch" ? [`read b ${Buffer.from(request.key)}`] : (wanted[type] ?? []);
+    const usual = type === "begin" && request.draft !== undefined ? ofDraft : (wanted[type] ?? []);
+    const rights = type === "watch" ? [`read b ${Buffer.from(request.key)}`] : usual;
     expect([type, asked(request)]).toEqual([type, rights]);
   }
 });
