@@ -3329,12 +3329,13 @@ function fields(fieldCount, { write, read }) {
     }
   };
 }
-var DRAFT_READS_MAX = 16, DRAFT_WRITES_MAX = 64, DRAFT_BYTES_MAX, Ttl, DRAFT_TTL_MS_MAX, NAME_BYTES_MAX2 = 1024, MARK, ANY_MARK, READ2, VERSION, WRITE, JOB, bucket, inheritedLocks, READS, KEYS, VERSIONS, WRITES, JOBS, draft, FETCH, FETCHED, SUBMIT, DRAFT_REQUESTS, DRAFT_REPLIES;
+var DRAFT_READS_MAX = 16, DRAFT_WRITES_MAX = 64, DRAFT_BYTES_MAX, FETCHED_BYTES_MAX, Ttl, DRAFT_TTL_MS_MAX, NAME_BYTES_MAX2 = 1024, MARK, ANY_MARK, READ2, VERSION, WRITE, JOB, bucket, inheritedLocks, READS, KEYS, VERSIONS, WRITES, JOBS, draft, FETCH, FETCHED, SUBMIT, DRAFT_REQUESTS, DRAFT_REPLIES;
 var init_draft_format = __esm(() => {
   init_binary_operation_format();
   init_message_pack();
   init_pack_fields();
   DRAFT_BYTES_MAX = 256 * 1024;
+  FETCHED_BYTES_MAX = 60 * 1024;
   Ttl = { none: 0, kept: -1, passed: -2 };
   DRAFT_TTL_MS_MAX = 2 ** 50;
   MARK = fields(5, {
