@@ -5,7 +5,7 @@
  *   bun shop.ts                              in this process, with its files in ./shop-data
  *   ENVELOPEDB=127.0.0.1:9001 bun shop.ts    on a server or cluster
  */
-import { connect, type Database, open } from "envelopedb";
+import { connect, type Database, is, open } from "envelopedb";
 
 interface Product {
   name: string;
@@ -43,7 +43,10 @@ await products.putMany([
   ["pot", { name: "Teapot", category: "ware", cents: 3200, stock: 2 }],
 ]);
 
-for await (const { value } of products.find({ where: { category: "tea", cents: { lt: 1000 } }, orderBy: "cents" })) {
+for await (const { value } of products.find({
+  where: { category: "tea", cents: is({ lt: 1000 }) },
+  orderBy: "cents",
+})) {
   console.log(`${value.name} costs ${value.cents} cents`);
 }
 

@@ -9,7 +9,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { Random } from "../../src/core/random.ts";
-import { open } from "../../src/embedded.ts";
+import { is, open } from "../../src/embedded.ts";
 import { untilIdle } from "../support/idle.ts";
 import { printTable } from "../support/table.ts";
 import { median, takeTurns } from "../support/turns.ts";
@@ -45,7 +45,8 @@ const ofLongTexts = await filled(
   "long",
   Array.from({ length: 500 }, (_, id) => ({ id, name: longText })),
 );
-const page = (bucket: (typeof ofCities)[0], search: string) => bucket.find({ where: { name: { search } }, limit: 20 });
+const page = (bucket: (typeof ofCities)[0], search: string) =>
+  bucket.find({ where: { name: is({ search }) }, limit: 20 });
 // The first queries start the compactions that the load has deferred, and warm up the compiler.
 for (const { name } of cities.slice(0, 3000)) for (const bucket of ofCities) await page(bucket, name.slice(0, 6));
 await untilIdle();

@@ -63,7 +63,7 @@ export async function openStore(db: Database) {
 
   /** Returns the id of the member, or undefined if the address or the password is wrong. */
   async function checkPassword(email: string, password: string): Promise<string | undefined> {
-    const { entries } = await members.find({ where: { email: { eq: email.toLowerCase() } }, limit: 1 });
+    const { entries } = await members.find({ where: { email: email.toLowerCase() }, limit: 1 });
     const [found] = entries;
     return found && (await Bun.password.verify(password, found.value.passwordHash)) ? found.key : undefined;
   }
@@ -85,7 +85,7 @@ export async function openStore(db: Database) {
 
   /** Await the query for its page, or call `live` to follow that page. */
   function list({ search, country, after, before }: Listing, signal?: AbortSignal) {
-    const where = country ? { country: { eq: country } } : {};
+    const where = country ? { country } : {};
     const page = { limit: PAGE_SIZE, after, before, ...(signal && { signal }) };
     if (search) return members.find({ where: { ...where, $search: search }, orderBy: "$relevance", ...page });
     return members.find({ where, orderBy: "joinedMs", reverse: true, ...page });

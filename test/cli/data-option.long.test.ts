@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { open } from "../../src/embedded.ts";
+import { is, open } from "../../src/embedded.ts";
 import { serve } from "./import/served-database.ts";
 import { runMain, spawnMain, temporaryDirectory } from "./run-main.ts";
 
@@ -45,7 +45,7 @@ test("restore creates a directory, but not without a backup and not among other 
   expect((await restore(copy)).err).toContain("BUCKET_EXISTS");
   expect(await restore(copy, "--replace")).toMatchObject({ code: 0 });
   await using db = await open({ path: copy });
-  const { entries } = await db.bucket("users").find({ where: { name: { search: "mul" } } });
+  const { entries } = await db.bucket("users").find({ where: { name: is({ search: "mul" }) } });
   expect(entries.map(({ key }) => key)).toEqual(["ann"]);
   expect(await db.bucket("0").asList("jobs").pop()).toBe("welcome");
 });

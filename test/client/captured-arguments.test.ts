@@ -1,6 +1,6 @@
 /** A call uses its arguments as they were at the call, whatever the program does with them afterwards. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { bytes, connect } from "../../src/client.ts";
+import { bytes, connect, is } from "../../src/client.ts";
 import { open } from "../../src/embedded.ts";
 import { longTest } from "../scale.ts";
 import { FakeNode } from "./fake-node.ts";
@@ -129,7 +129,7 @@ describe.each(["embedded", "remote"])("%s", (kind) => {
     await bucket.putMany(rowsOf(3));
     const end = await bucket.put("last", {});
     const prefix = Buffer.from("k1");
-    const where = { n: { in: [1] } };
+    const where = { n: is({ in: [1] }) };
     const loops = [bucket.scan({ prefix }), bucket.at(end).scan({ prefix }), bucket.changes(start, end, { prefix })];
     loops.push(bucket.find({ where, scan: true }));
     if (kind === "embedded") loops.push(bucket.scanSync({ prefix }));

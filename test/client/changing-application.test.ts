@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { deserialize, serialize } from "node:v8";
 import { z } from "zod";
-import { DuplicateError, InvalidArgumentError, open, SchemaViolationError } from "../../src/embedded.ts";
+import { DuplicateError, InvalidArgumentError, is, open, SchemaViolationError } from "../../src/embedded.ts";
 import { longTest } from "../scale.ts";
 
 const keyOf = (i) => `k${String(i).padStart(5, "0")}`;
@@ -34,18 +34,21 @@ test("a migration keeps the field key of a program's own error", async () => {
   });
 });
 
-test.each([{}, { where: { n: { gte: 0 } } }])("an aborted migration does not deny its changes: %j", async (options) => {
-  await using db = await open(":memory:");
-  await db.bucket("0").putMany(rows(300, (n) => ({ n })));
-  const aborter = new AbortController();
-  const aborted = { ...options, signal: aborter.signal, onProgress: () => aborter.abort() };
-  const error = await db
-    .bucket("0")
-    .migrate((old) => ({ ...old, plan: "free" }), aborted)
-    .catch((cause) => cause);
-  expect(error.code).toBe("CANCELLED");
-  expect(error.message).not.toContain("not executed");
-});
+test.each([{}, { where: { n: is({ gte: 0 }) } }])(
+  "an aborted migration does not deny its changes: %j",
+  async (options) => {
+    await using db = await open(":memory:");
+    await db.bucket("0").putMany(rows(300, (n) => ({ n })));
+    const aborter = new AbortController();
+    const aborted = { ...options, signal: aborter.signal, onProgress: () => aborter.abort() };
+    const error = await db
+      .bucket("0")
+      .migrate((old) => ({ ...old, plan: "free" }), aborted)
+      .catch((cause) => cause);
+    expect(error.code).toBe("CANCELLED");
+    expect(error.message).not.toContain("not executed");
+  },
+);
 
 test("every failure of a migration names its key, and none says that nothing was done", async () => {
   await using db = await open({ path: ":memory:", shards: 1 });
@@ -71,7 +74,7 @@ test("every failure of a migration names its key, and none says that nothing was
   await expect(bucket.migrate(() => Promise.reject("enough"))).rejects.toBe("enough");
 });
 
-test.each([{}, { where: { visits: { gte: 0 } } }])("a busy key is migrated: %j", async (options) => {
+test.each([{}, { where: { visits: is({ gte: 0 }) } }])("a busy key is migrated: %j", async (options) => {
   await using db = await open(":memory:");
   const bucket = db.bucket("0");
   await bucket.put("busy", { visits: 0 }, { ttlMs: 3_600_000 });
@@ -142,7 +145,7 @@ async function expectEachMatchChangedOnce(count, isIndexed) {
   // The order of the index is the reverse of that of the keys, and each change moves a value ahead in it.
   const first = (i) => (i % 10 === 0 ? -1 : count - i);
   await bucket.putMany([...rows(count, (i) => ({ n: first(i) })), ["other", { n: 1 }]]);
-  const options = { where: { n: { gte: 0 } }, prefix: "k" };
+  const options = { where: { n: is({ gte: 0 }) }, prefix: "k" };
   const change = ({ n }) => ({ n: n + count });
   let after = null;
   const onProgress = ({ cursor }) => {

@@ -1,6 +1,6 @@
 /** A key comes back as it was written, and a tuple prefix matches whole parts. */
 import { afterAll, describe, expect, test } from "bun:test";
-import { connect, text } from "../../src/client.ts";
+import { connect, is, text } from "../../src/client.ts";
 import { serve } from "../cli/import/served-database.ts";
 
 const server = await serve({ logLevel: "silent", shards: 2 });
@@ -54,7 +54,12 @@ describe.each([
     expect(own).toContainEqual((await watch.next().finally(() => watch.close())).value.key);
     const expectOwn = async (source) => {
       expect([await keysOf(source.scan({ prefix })), await source.count({ prefix })]).toEqual([own, 2]);
-      for (const more of [{}, { where: { n: 1 } }, { orderBy: "n" }, { where: { "v[0]": { gte: 0 } }, scan: true }]) {
+      for (const more of [
+        {},
+        { where: { n: 1 } },
+        { orderBy: "n" },
+        { where: { "v[0]": is({ gte: 0 }) }, scan: true },
+      ]) {
         const query = source.find({ prefix, ...more });
         expect([await keysOf(query), await query.count(), [...(await query.countBy("n"))]]).toEqual([own, 2, [[1, 2]]]);
       }

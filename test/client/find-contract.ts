@@ -5,6 +5,7 @@ import {
   type Database,
   DuplicateError,
   InvalidArgumentError,
+  is,
   NoBucketError,
   NoIndexError,
   type Tuple,
@@ -24,7 +25,7 @@ export function queries(newBucket: () => Promise<string>, db: () => Database): v
     const all = Array.from({ length: 400 }, (_, n) => n);
     await bucket.putMany(all.map((n) => [[n < 390 ? "a" : "b", n], { odd: n % 2 === 1, n }]));
     const query = {
-      where: { odd: true, n: { gte: 10, lt: Number.POSITIVE_INFINITY, gt: undefined } },
+      where: { odd: true, n: is({ gte: 10, lt: Number.POSITIVE_INFINITY, gt: undefined }) },
       orderBy: "n",
       reverse: true,
     } as const;
@@ -63,24 +64,24 @@ export function queries(newBucket: () => Promise<string>, db: () => Database): v
     const all = Array.from({ length: 30 }, (_, n) => n);
     await bucket.putMany(all.map((n) => [`k${n}`, { n, kind: n % 2, deletedAt: [null, undefined, "today"][n % 3] }]));
     const newest = (where) => bucket.find({ where, orderBy: "n", reverse: true });
-    expect((await failure(newest({ deletedAt: { exists: false } }))).message).toContain('indexes.create("by_n"');
+    expect((await failure(newest({ deletedAt: is({ exists: false }) }))).message).toContain('indexes.create("by_n"');
     await bucket.indexes.create("byN", { fields: { n: "number" } });
     for (const [where, isMatch] of [
-      [{ deletedAt: { exists: false } }, (n) => n % 3 < 2],
-      [{ deletedAt: { exists: false }, kind: { ne: 0 } }, (n) => n % 3 < 2 && n % 2 === 1],
-      [{ deletedAt: { exists: true } }, (n) => n % 3 === 2],
-      [{ $or: [{ deletedAt: { exists: false } }, { kind: { ne: 1 } }] }, (n) => n % 3 < 2 || n % 2 === 0],
+      [{ deletedAt: is({ exists: false }) }, (n) => n % 3 < 2],
+      [{ deletedAt: is({ exists: false }), kind: is({ ne: 0 }) }, (n) => n % 3 < 2 && n % 2 === 1],
+      [{ deletedAt: is({ exists: true }) }, (n) => n % 3 === 2],
+      [{ $or: [{ deletedAt: is({ exists: false }) }, { kind: is({ ne: 1 }) }] }, (n) => n % 3 < 2 || n % 2 === 0],
     ]) {
       expect((await newest(where)).index).toBe("byN");
       const found = await Array.fromAsync(newest(where), ({ value }) => value.n);
       expect(found).toEqual(all.filter(isMatch).reverse());
     }
     for (const refused of [
-      () => newest({ deletedAt: { exists: false }, kind: 1 }),
-      () => newest({ $not: { kind: { gt: 0 } } }),
-      () => newest({ deletedAt: { exists: false } }).count(),
-      () => newest({ deletedAt: { exists: false } }).countBy("n"),
-      () => bucket.find({ where: { deletedAt: { exists: false } } }),
+      () => newest({ deletedAt: is({ exists: false }), kind: 1 }),
+      () => newest({ $not: { kind: is({ gt: 0 }) } }),
+      () => newest({ deletedAt: is({ exists: false }) }).count(),
+      () => newest({ deletedAt: is({ exists: false }) }).countBy("n"),
+      () => bucket.find({ where: { deletedAt: is({ exists: false }) } }),
     ])
       expect(await failure(refused())).toBeInstanceOf(NoIndexError);
   });
@@ -96,10 +97,11 @@ export function queries(newBucket: () => Promise<string>, db: () => Database): v
     };
     await bucket.putMany(Object.entries(people));
     for (const scan of [true, false]) {
-      const found = async (search) => keysOf(await Array.fromAsync(bucket.find({ where: { name: { search } }, scan })));
+      const found = async (search) =>
+        keysOf(await Array.fromAsync(bucket.find({ where: { name: is({ search }) }, scan })));
       expect([(await found("mül jo")).sort(), await found(" ?"), await found("üller")]).toEqual([["a", "b"], [], []]);
       expect([...(await bucket.find({ scan }).countBy("group"))].flat()).toEqual([true, 1, 7.5, 1, "x", 2, "y", 1]);
-      const matches = bucket.find({ where: { name: { search: "MUL" } }, scan, limit: 1 });
+      const matches = bucket.find({ where: { name: is({ search: "MUL" }) }, scan, limit: 1 });
       expect(Object.fromEntries(await matches.countBy("group"))).toEqual({ x: 2, y: 1 });
       await bucket.indexes.create("names", { fields: { name: "words" } });
       await bucket.indexes.create("groups", { fields: { group: "string" } });
@@ -118,7 +120,7 @@ export function queries(newBucket: () => Promise<string>, db: () => Database): v
     };
     for (const scan of [true, false]) {
       for (const [search, keys] of Object.entries(expected)) {
-        const found = keysOf(await Array.fromAsync(bucket.find({ where: { name: { search } }, scan })));
+        const found = keysOf(await Array.fromAsync(bucket.find({ where: { name: is({ search }) }, scan })));
         expect([search, found.sort().join()]).toEqual([search, keys]);
       }
       await bucket.indexes.create("names", { fields: { name: "words" } });

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import {
   type Database,
   InvalidArgumentError,
+  is,
   NoIndexError,
   UnavailableError,
   UnknownOutcomeError,
@@ -37,9 +38,9 @@ export function queryOptions(newBucket: () => Promise<string>, db: () => Databas
     for (const query of [
       {},
       { orderBy: "n", reverse: true },
-      { where: { tags: { gte: 3 } } },
-      { where: { n: { gte: 5 } }, orderBy: "other" },
-      { where: { kind: { ne: 7 } }, prefix: "k1", scan: true },
+      { where: { tags: is({ gte: 3 }) } },
+      { where: { n: is({ gte: 5 }) }, orderBy: "other" },
+      { where: { kind: is({ ne: 7 }) }, prefix: "k1", scan: true },
     ]) {
       const all = await looped(bucket.find(query));
       for (const offset of [0, 1, 100, all.length - 3, all.length, Number.MAX_SAFE_INTEGER]) {
@@ -67,33 +68,33 @@ export function queryOptions(newBucket: () => Promise<string>, db: () => Databas
     const texts = ["", "Grüße", 'a"\\\n', "\0\x02", "\x01", "😀x", "10", 10, ["ab", "cD"], null, { a: "0" }];
     await bucket.putMany(texts.map((text, n) => [`${n}`, { n, text }]));
     const found = (text) => paged(bucket.find({ where: { text }, orderBy: "n" })).then((keys) => keys.join());
-    expect((await failure(found({ contains: "a" }))).message).toContain('indexes.create("by_n"');
+    expect((await failure(found(is({ contains: "a" })))).message).toContain('indexes.create("by_n"');
     await bucket.indexes.create("byN", { fields: { n: "number" } });
     for (const [condition, keys] of [
-      [{ contains: "" }, "0,1,2,3,4,5,6,8"],
-      [{ contains: "üß" }, "1"],
-      [{ contains: "ÜSS", caseSensitive: false }, ""],
-      [{ contains: "RÜ", caseSensitive: false }, "1"],
-      [{ contains: "RÜ", caseSensitive: true }, ""],
-      [{ contains: '"\\' }, "2"],
-      [{ contains: "0" }, "6"],
-      [{ contains: "\0" }, "3"],
-      [{ contains: "\x01" }, "4"],
-      [{ endsWith: "\x02" }, "3"],
-      [{ endsWith: "😀" }, ""],
-      [{ startsWith: "😀", endsWith: "x" }, "5"],
-      [{ contains: "bc" }, ""],
-      [{ endsWith: "Cd", caseSensitive: false }, "8"],
+      [is({ contains: "" }), "0,1,2,3,4,5,6,8"],
+      [is({ contains: "üß" }), "1"],
+      [is({ contains: "ÜSS", caseSensitive: false }), ""],
+      [is({ contains: "RÜ", caseSensitive: false }), "1"],
+      [is({ contains: "RÜ", caseSensitive: true }), ""],
+      [is({ contains: '"\\' }), "2"],
+      [is({ contains: "0" }), "6"],
+      [is({ contains: "\0" }), "3"],
+      [is({ contains: "\x01" }), "4"],
+      [is({ endsWith: "\x02" }), "3"],
+      [is({ endsWith: "😀" }), ""],
+      [is({ startsWith: "😀", endsWith: "x" }), "5"],
+      [is({ contains: "bc" }), ""],
+      [is({ endsWith: "Cd", caseSensitive: false }), "8"],
     ]) {
       const keysOf = (options) => paged(bucket.find({ where: { text: condition }, orderBy: "n", ...options }));
       expect([condition, (await keysOf({ scan: true })).join()]).toEqual([condition, keys]);
       if (!("startsWith" in condition)) expect(await found(condition)).toBe(keys);
     }
-    const where = { text: { contains: "e" } };
+    const where = { text: is({ contains: "e" }) };
     expect(await failure(bucket.find({ where }))).toBeInstanceOf(NoIndexError);
     expect(await failure(bucket.find({ where, orderBy: "n" }).count())).toBeInstanceOf(NoIndexError);
-    expect(await bucket.find({ where: { ...where, n: { gte: 0 } } }).count()).toBe(1);
-    expect(await failure(found({ contains: 1 }))).toBeInstanceOf(InvalidArgumentError);
+    expect(await bucket.find({ where: { ...where, n: is({ gte: 0 }) } }).count()).toBe(1);
+    expect(await failure(found(is({ contains: 1 })))).toBeInstanceOf(InvalidArgumentError);
   });
 
   test("caseSensitive: false is served by an index with that option, and never stands alone", async () => {
@@ -102,7 +103,7 @@ export function queryOptions(newBucket: () => Promise<string>, db: () => Databas
     await bucket.put("3", {});
     const find = (email, options = {}) => bucket.find({ where: { email }, ...options });
     await bucket.indexes.create("exact", { fields: { email: "string" } });
-    const { message } = await failure(find({ eq: "ann@x.at", caseSensitive: false }));
+    const { message } = await failure(find(is({ eq: "ann@x.at", caseSensitive: false })));
     expect(message).toContain('{ fields: { email: { type: "string", caseSensitive: false } } }');
     expect(message).not.toContain("name it");
     await bucket.indexes.create("folded", { fields: { email: { type: "string", caseSensitive: false } } });
@@ -111,21 +112,27 @@ export function queryOptions(newBucket: () => Promise<string>, db: () => Databas
       [{ in: ["οδος", "BOB@x.at"] }, ["2", "1"]],
       [{ startsWith: "aN" }, ["0"]],
     ]) {
-      const query = find({ ...condition, caseSensitive: false });
+      const query = find(is({ ...condition, caseSensitive: false }));
       expect([(await query).index, await paged(query), await query.count()]).toEqual(["folded", keys, keys.length]);
       expect(await paged(find(condition))).toEqual([]);
       expect(await paged(find(condition, { index: "folded" }))).toEqual(keys);
     }
-    expect(await paged(find({ ne: "ANN@x.at", caseSensitive: false }, { scan: true }))).toEqual(["1", "2", "3"]);
-    expect(await paged(find({ eq: "ann@x.at", caseSensitive: true }, { index: "folded" }))).toEqual([]);
-    for (const wrong of [{}, { eq: undefined }, { gt: "a" }, { startsWith: "a", lt: "b" }, { exists: true }])
+    expect(await paged(find(is({ ne: "ANN@x.at", caseSensitive: false }), { scan: true }))).toEqual(["1", "2", "3"]);
+    expect(await paged(find(is({ eq: "ann@x.at", caseSensitive: true }), { index: "folded" }))).toEqual([]);
+    for (const wrong of [
+      {},
+      { eq: undefined },
+      is({ gt: "a" }),
+      is({ startsWith: "a", lt: "b" }),
+      is({ exists: true }),
+    ])
       for (const call of [(query) => query, (query) => query.count(), (query) => query.delete()])
-        expect(await failure(call(find({ ...wrong, caseSensitive: false }, { scan: true })))).toBeInstanceOf(
+        expect(await failure(call(find(is({ ...wrong, caseSensitive: false }), { scan: true })))).toBeInstanceOf(
           InvalidArgumentError,
         );
     await bucket.indexes.create("byN", { fields: { n: "number" } });
-    expect((await bucket.find({ where: { n: { in: [1], caseSensitive: false } } })).index).toBe("byN");
-    expect(await failure(find({ eq: "a", caseSensitive: "no" }))).toBeInstanceOf(InvalidArgumentError);
+    expect((await bucket.find({ where: { n: is({ in: [1], caseSensitive: false }) } })).index).toBe("byN");
+    expect(await failure(find(is({ eq: "a", caseSensitive: "no" })))).toBeInstanceOf(InvalidArgumentError);
   });
 
   test("a refusal for $or or an order gives advice that helps", async () => {
@@ -135,7 +142,7 @@ export function queryOptions(newBucket: () => Promise<string>, db: () => Databas
     await bucket.indexes.create("byA", { fields: { a: "string" } });
     await bucket.indexes.create("byB", { fields: { b: "string" } });
     expect(await refusal({ where: { $or: [{ a: "x" }, { b: "x" }] } })).toContain("one query for each side");
-    for (const where of [undefined, { c: { exists: false } }, { c: { contains: "x" } }])
+    for (const where of [undefined, { c: is({ exists: false }) }, { c: is({ contains: "x" }) }])
       expect((await bucket.find({ where, orderBy: "a", includeMissing: true })).index).toBe("byA");
     expect(await refusal({ where: { c: 1 }, orderBy: "a", includeMissing: true })).toContain('create("by_c_a"');
   });
@@ -148,9 +155,9 @@ export function queryOptions(newBucket: () => Promise<string>, db: () => Databas
     const { cursor } = await bucket.find({ orderBy: "n", limit: 490 });
     for (const query of [
       { orderBy: "n", after: cursor },
-      { where: { n: { gte: 10 }, kind: 1 }, orderBy: "n", reverse: true, offset: 5, limit: 140 },
+      { where: { n: is({ gte: 10 }), kind: 1 }, orderBy: "n", reverse: true, offset: 5, limit: 140 },
       { prefix: "k1", keysOnly: true },
-      { where: { n: { lt: 9 } }, index: "byN", keysOnly: true },
+      { where: { n: is({ lt: 9 }) }, index: "byN", keysOnly: true },
       {},
     ]) {
       const [before, doomed] = [await looped(bucket.find({})), await looped(bucket.find(query))];
@@ -205,7 +212,7 @@ export function queryOptions(newBucket: () => Promise<string>, db: () => Databas
     const write = bucket.calls.write.bind(bucket.calls);
     let visits = 0;
     bucket.calls.write = (...given) => other.put("busy", { visits: ++visits }).then(() => write(...given));
-    expect(await bucket.find({ where: { visits: { gte: 0 } }, scan: true }).delete()).toBe(1);
+    expect(await bucket.find({ where: { visits: is({ gte: 0 }) }, scan: true }).delete()).toBe(1);
     expect([visits > 0, await other.has("busy")]).toEqual([true, false]);
   });
 }

@@ -1,9 +1,9 @@
 /** Live queries, embedded and through a port. live-faults.long.test.ts has a cluster with faults. */
 import { describe, expect, onTestFinished, spyOn, test } from "bun:test";
 import { cpSync } from "node:fs";
-import { bytes, connect } from "../../src/client.ts";
 import { KeyCalls } from "../../src/client/key-calls.ts";
 import { WatchPages } from "../../src/client/watch-pages.ts";
+import { bytes, connect, is } from "../../src/client.ts";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { Random } from "../../src/core/random.ts";
 import { open } from "../../src/embedded.ts";
@@ -171,7 +171,7 @@ describe.each(["embedded", "connected"])("%s", (way) => {
       ["b", { n: 2 }],
       ["c", { n: 1 }],
     ]);
-    const reader = follow(bucket.find({ where: { n: { gt: 0 } }, scan: true }));
+    const reader = follow(bucket.find({ where: { n: is({ gt: 0 }) }, scan: true }));
     await reader.reaches("c,b");
     await bucket.indexes.drop("byN");
     for (const refresh of timers.refreshes.splice(0)) refresh();
@@ -211,9 +211,9 @@ describe.each(["embedded", "connected"])("%s", (way) => {
       [{ where: { a: new Date(0) } }, JSON.stringify({ a: new Date(0) })],
       [{ where: { "a.b": { eq: true } } }, '{"a":[{"b":false},[{"b":[true]}]]}'],
       [{ where: { "a[1]": 1, '["x.y"]': 2, "$.c": 3 } }, '{"a":[0,1],"x.y":2,"c":3}'],
-      [{ where: { $and: [{ a: { in: ["é", 5] } }, { b: "x" }] } }, '{"a":"\\u00e9","b":"x"}', '{"a":5,"b":["x"]}'],
+      [{ where: { $and: [{ a: is({ in: ["é", 5] }) }, { b: "x" }] } }, '{"a":"\\u00e9","b":"x"}', '{"a":5,"b":["x"]}'],
       [{ where: { $or: [{ a: 1 }, { b: 1 }], $not: { c: 1 } } }, '{"b":1}'],
-      [{ where: { a: { eq: "ab", caseSensitive: false } } }, '{"a":"AB"}'],
+      [{ where: { a: is({ eq: "ab", caseSensitive: false }) } }, '{"a":"AB"}'],
       [{ where: { a: "\ufffd" } }, '{"a":"\\ud800"}'],
       [{ where: { a: "x" }, index: "tags" }, '{"a":"Y, X"}'],
     ];

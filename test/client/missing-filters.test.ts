@@ -1,7 +1,7 @@
 /** A missing variable or a forgotten `await` does not widen a deletion. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { runInNewContext } from "node:vm";
-import { connect } from "../../src/client.ts";
+import { connect, is } from "../../src/client.ts";
 import { serve } from "../cli/import/served-database.ts";
 
 const server = await serve({ logLevel: "silent" });
@@ -139,7 +139,7 @@ describe.each([
     const bucket = await newBucket();
     await bucket.indexes.create("byN", { fields: { n: "number" } });
     await bucket.indexes.create("byS", { fields: { s: "string" } });
-    for (const where of [{ n: "1" }, { n: { gte: "1" } }, { n: { in: ["1"] } }, { n: true }, { s: 1 }]) {
+    for (const where of [{ n: "1" }, { n: is({ gte: "1" }) }, { n: is({ in: ["1"] }) }, { n: true }, { s: 1 }]) {
       const { code, message } = await bucket.find({ where }).catch((cause) => cause);
       expect([code, message]).toEqual(["NO_INDEX", expect.stringContaining("Convert the value")]);
       expect(message).not.toContain("indexes.create");

@@ -1,6 +1,6 @@
 /** Every call obeys each option or refuses it, and a missing variable or a time in another unit is refused. */
 import { afterAll, describe, expect, test } from "bun:test";
-import { connect } from "../../src/client.ts";
+import { connect, is } from "../../src/client.ts";
 import { open, salvage } from "../../src/embedded.ts";
 import { serve } from "../cli/import/served-database.ts";
 
@@ -249,14 +249,14 @@ describe.each([
       await refusal(() => bucket[call]({ prefix }));
     await refusal(() => db.buckets.empty(bucket.name, { prefix }));
     for (const name of ["start", "end"]) await refusal(() => bucket.clear({ [name]: undefined }));
-    await refusal(() => bucket.find({ where: { n: { gt: 0, lt: undefined } }, scan: true }).delete());
+    await refusal(() => bucket.find({ where: { n: is({ gt: 0, lt: undefined }) }, scan: true }).delete());
     for (const condition of [{ ifVersion: undefined }, { ifValue: undefined }]) {
       await refusal(() => bucket.put("a", 0, condition));
       await refusal(() => bucket.batch().delete("a", condition));
       await refusal(() => db.transaction((tx) => tx.bucket(bucket).delete("a", condition)));
     }
     expect((await bucket.scanPage({ start: undefined, end: undefined, after: undefined })).entries).toHaveLength(2);
-    expect(await bucket.find({ where: { n: { gt: 1, lt: undefined } }, scan: true }).count()).toBe(1);
+    expect(await bucket.find({ where: { n: is({ gt: 1, lt: undefined }) }, scan: true }).count()).toBe(1);
     const watch = bucket.watch(undefined, { since: undefined });
     await watch.ready.finally(() => watch.close());
   });

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import * as v from "valibot";
 import { z } from "zod";
 import { Values } from "../../src/client/values.ts";
-import { open, SchemaError } from "../../src/embedded.ts";
+import { is, open, SchemaError } from "../../src/embedded.ts";
 
 const AT = new Date("2027-03-01T02:00:00.000Z");
 const TEXT = AT.toJSON();
@@ -280,7 +280,7 @@ test("get, update, find, a transaction, a migration and a job all see dates", as
   await events.update("a", (old) => ({ ...old, n: old.at.getUTCFullYear() }));
   await events.migrate((old) => ({ ...old, n: old.n + 1 }));
   await events.indexes.create("byTime", { fields: { at: "string" } });
-  expect((await events.find({ where: { at: { gte: AT } } })).entries[0].value).toEqual({ at: AT, n: 2028 });
+  expect((await events.find({ where: { at: is({ gte: AT }) } })).entries[0].value).toEqual({ at: AT, n: 2028 });
   expect(await db.transaction((tx) => tx.bucket(events).get("a"))).toEqual({ at: AT, n: 2028 });
   const queue = db.queue("mail", { schema });
   await queue.add({ at: AT });

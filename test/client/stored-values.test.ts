@@ -3,7 +3,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { runInNewContext } from "node:vm";
 import { z } from "zod";
 import { withoutRepeats } from "../../src/client/find/found-pages.ts";
-import { connect } from "../../src/client.ts";
+import { connect, is } from "../../src/client.ts";
 import { bytes, InvalidArgumentError, json, SchemaError, structured, text } from "../../src/embedded.ts";
 import { serve } from "../cli/import/served-database.ts";
 
@@ -44,14 +44,14 @@ describe.each([
     const nulls = [
       { token: null },
       { token: { eq: null } },
-      { token: { ne: null } },
+      { token: is({ ne: null }) },
       { $or: [{ $not: { token: null } }] },
     ];
     const far = new Date(8.64e15);
     const refused = [
-      ...nulls.map((where) => [where, "{ exists: false }"]),
-      ...[far, { lt: far }, { in: [far] }].map((at) => [{ at }, "years 0 to 9999"]),
-      [{ token: { in: [null] } }, "is a string, a number or a boolean"],
+      ...nulls.map((where) => [where, "is({ exists: false })"]),
+      ...[far, is({ lt: far }), is({ in: [far] })].map((at) => [{ at }, "years 0 to 9999"]),
+      [{ token: is({ in: [null] }) }, "is({ exists: false })"],
     ];
     for (const [where, message] of refused) {
       const query = (source = bucket) => source.find({ where, scan: true });
@@ -65,7 +65,7 @@ describe.each([
       for (const call of calls) expect((await failure(call))?.message).toContain(message);
     }
     const keysOf = (exists) =>
-      Array.fromAsync(bucket.find({ where: { token: { exists } }, scan: true }), ({ key }) => key);
+      Array.fromAsync(bucket.find({ where: { token: is({ exists }) }, scan: true }), ({ key }) => key);
     expect([await keysOf(false), await keysOf(true)]).toEqual([["none", "null"], ["some"]]);
   });
 
@@ -76,7 +76,7 @@ describe.each([
     for (const call of [
       () => bucket.find({ prefix: undefined, scan: true }),
       () => bucket.find({ scan: true, keysOnly: "yes" }),
-      () => bucket.find({ where: { n: { gte: 0, lt: undefined } }, scan: true }).delete(),
+      () => bucket.find({ where: { n: is({ gte: 0, lt: undefined }) }, scan: true }).delete(),
       () => bucket.migrate(() => 2, { where: undefined }),
       () => bucket.nearest("v", [1], { prefix: undefined }),
       () => bucket.indexes.create("byN", { fields: { n: "number" }, wait: "no" }),
@@ -90,7 +90,7 @@ describe.each([
     for (const call of [() => query.count(aborted), () => query.countBy("n", aborted), () => query.delete(aborted)])
       expect((await failure(call))?.code).toBe("CANCELLED");
     expect(
-      await bucket.find({ where: { n: { gte: 0, lt: undefined } }, scan: true, limit: 0, offset: 5 }).count(),
+      await bucket.find({ where: { n: is({ gte: 0, lt: undefined }) }, scan: true, limit: 0, offset: 5 }).count(),
     ).toBe(1);
   });
 

@@ -1,6 +1,6 @@
 /** What a web handler does with a database: it returns results as JSON, and passes on filters that may be empty. */
 import { expect, test } from "bun:test";
-import { connect, open } from "../../src/embedded.ts";
+import { connect, is, open } from "../../src/embedded.ts";
 import { longTest } from "../scale.ts";
 
 const sent = (result) => Response.json(result).json();
@@ -90,7 +90,7 @@ longTest("a query without conditions lists the values in key order", async () =>
     expect(await b.find({ where: {} }).count()).toBe(5);
     for (const where of [new Map([["n", 1]]), new URLSearchParams("n=1"), null])
       expect(await failure(b.find({ where }))).toStartWith("INVALID_ARGUMENT");
-    for (const n of [undefined, { gt: undefined }, {}])
+    for (const n of [undefined, is({ gt: undefined }), {}])
       expect(await failure(b.find({ where: { n } }))).toStartWith("INVALID_ARGUMENT");
   }
 });
@@ -100,9 +100,9 @@ longTest("NO_INDEX names the bucket, and shows an index that answers the query",
   const b = db.bucket("0");
   for (const query of [
     () => b.find({ where: { "address.city": "Linz" } }),
-    () => b.find({ where: { a: { exists: false }, age: { lt: 5 } }, orderBy: "name" }),
+    () => b.find({ where: { a: is({ exists: false }), age: is({ lt: 5 }) }, orderBy: "name" }),
     () => b.find({ where: { '["is.on"]': true } }),
-    () => b.find({ where: { title: { search: "red" } } }),
+    () => b.find({ where: { title: is({ search: "red" }) } }),
     () => b.find({ where: {}, orderBy: "name" }),
     () => b.find({}).countBy("kind"),
     () => b.nearest("v", [1, 2]),
@@ -112,5 +112,5 @@ longTest("NO_INDEX names the bucket, and shows an index that answers the query",
     await new Function("indexes", `return ${/indexes\.create\(.*\}\)/.exec(message)[0]}`)(b.indexes);
     await query();
   }
-  expect(await failure(b.find({ where: { size: { ne: 1 } } }))).toContain("$.size");
+  expect(await failure(b.find({ where: { size: is({ ne: 1 }) } }))).toContain("$.size");
 });

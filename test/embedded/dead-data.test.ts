@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RedisClient } from "bun";
-import { open } from "../../src/embedded.ts";
+import { is, open } from "../../src/embedded.ts";
 import { movableTime } from "../held-time.ts";
-import { until } from "../until.ts";
 import { longTest } from "../scale.ts";
+import { until } from "../until.ts";
 
 const HOUR_MS = 3_600_000;
 const DATA_BYTES = 400_000;
@@ -80,7 +80,7 @@ longTest("polls skip the finished jobs of a queue only once", async () => {
   await jobs.clear({ prefix: "done" });
   const poll = async (): Promise<void> => {
     expect((await jobs.scanPage({ limit: 1 })).entries[0].key).toBe("next");
-    expect((await jobs.find({ where: { due: { gte: 0 } }, limit: 1 })).entries[0].key).toBe("next");
+    expect((await jobs.find({ where: { due: is({ gte: 0 }) }, limit: 1 })).entries[0].key).toBe("next");
     await db.transaction(async (tx) => {
       const [{ key, value }] = (await tx.bucket(jobs).scanPage({ limit: 1 })).entries;
       await tx.bucket(jobs).put(key, value);

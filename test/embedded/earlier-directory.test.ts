@@ -6,6 +6,7 @@
 import { expect, test } from "bun:test";
 import { cpSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { is } from "../../src/client.ts";
 import { decodeIdentity } from "../../src/cluster/members/identity-format.ts";
 import { cli, contents, serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
@@ -224,7 +225,7 @@ test("a searchable index from before ranks keeps its entries and its limit, unti
   const notes = server.database.bucket("notes");
   const definition = { fields: { text: "searchable" } };
   const found = async (search: string, orderBy?: string) =>
-    (await notes.find({ where: { text: { search } }, orderBy })).entries.map(({ key }) => key);
+    (await notes.find({ where: { text: is({ search }) }, orderBy })).entries.map(({ key }) => key);
   await notes.indexes.create("byText", definition);
   expect((await found("print")).sort()).toEqual(["jam", "wide", "wifi"]);
   expect([await found("w299 printer"), await found("书馆 jam")]).toEqual([["wide"], ["jam"]]);

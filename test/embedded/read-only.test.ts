@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { type Database, open } from "../../src/embedded.ts";
+import { type Database, is, open } from "../../src/embedded.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { atFullScale, longTest, SCALE } from "../scale.ts";
 
@@ -132,7 +132,7 @@ longTest.each([...atFullScale("plain"), "encrypted"])(
     await expectLikeWriter({ ...options, path }, async (reader) => {
       const bucket = reader.bucket("0");
       expect([await reader.bucket("2").count(), await bucket.get("expired")]).toEqual([2000, undefined]);
-      expect((await bucket.find({ where: { n: { gte: 299 } } })).entries.map(({ key }) => key)).toEqual([
+      expect((await bucket.find({ where: { n: is({ gte: 299 }) } })).entries.map(({ key }) => key)).toEqual([
         "old299",
         "new",
       ]);

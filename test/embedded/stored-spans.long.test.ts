@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { open, salvage } from "../../src/embedded.ts";
+import { is, open, salvage } from "../../src/embedded.ts";
 import { serve } from "../cli/import/served-database.ts";
 import { LONG_OPEN_TIMEOUTS } from "../long-timeouts.ts";
 import { directories, filesIn, findingsIn } from "../tools/salvage/damage-case.ts";
@@ -16,7 +16,7 @@ const OPTIONS = {
   ...LONG_OPEN_TIMEOUTS,
 } as const;
 const BY_INDEX = { where: { owner: "ann" } };
-const BY_KEYS = { where: { owner: { endsWith: "nn" } }, scan: true };
+const BY_KEYS = { where: { owner: is({ endsWith: "nn" }) }, scan: true };
 
 /** The first attempt writes `refused` and meets a newcomer. The second sees that, and writes `kept`. */
 async function refuseOnce(db, query: object, afterNewcomer = async () => {}): Promise<void> {

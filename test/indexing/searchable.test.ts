@@ -3,12 +3,12 @@ import { expect, spyOn, test } from "bun:test";
 import fc from "fast-check";
 import { allocatedBytes } from "../../src/core/bytes/allocation.ts";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
-import { open } from "../../src/embedded.ts";
+import { is, open } from "../../src/embedded.ts";
 import { parseDefinition } from "../../src/indexing/definition.ts";
-import { testOf } from "../../src/modules/search/query/filter.ts";
 import { documentOf } from "../../src/indexing/json-document.ts";
-import { planQuery } from "../../src/modules/search/query/planner.ts";
 import { distinctSearchableWords, searchableWords } from "../../src/indexing/searchable-words.ts";
+import { testOf } from "../../src/modules/search/query/filter.ts";
+import { planQuery } from "../../src/modules/search/query/planner.ts";
 import { parseWhere } from "../../src/modules/search/query/where.ts";
 import { StoreRows } from "../../src/modules/search/shard/store-rows.ts";
 import { longTest, scaled } from "../scale.ts";
@@ -72,7 +72,7 @@ test("an index finds models, sizes and signs, each text once", async () => {
   const all = [...NUMBERS_AND_SIGNS.map(([text]) => text), "256 GB or 256GB", ["256", "GB", "C++"]];
   await texts.putMany(all.map((text, n) => [`k${n}`, { text }]));
   for (const search of NUMBERS_AND_SIGNS.flatMap(([, found]) => found.split("|"))) {
-    const count = await texts.find({ where: { text: { search } } }).count();
+    const count = await texts.find({ where: { text: is({ search }) } }).count();
     expect(count, search).toBe(all.filter((text) => isFound(text, search)).length);
   }
 });
@@ -192,7 +192,7 @@ longTest("entries follow a changed text, and pages in both directions have each 
   const names = { a: "大学大楼 wi-fi", b: "城南大学", c: "医院 wide wind", d: "大".repeat(20) + "一二三".repeat(99) };
   await places.putMany(Object.entries(names).map(([key, name]) => [key, { kind: ["x", "y"], name }]));
   const found = async (search: string, reverse: boolean) => {
-    const query = { where: { kind: "y", name: { search } }, limit: 1, reverse };
+    const query = { where: { kind: "y", name: is({ search }) }, limit: 1, reverse };
     const pages = [await places.find(query)];
     while (pages.at(-1).cursor !== null) pages.push(await places.find({ ...query, after: pages.at(-1).cursor }));
     return pages
@@ -215,6 +215,6 @@ test.each(["searchable", "words"])("a count on a field of the type %s reads no t
   const text = Array.from({ length: 150 }, (_, n) => `w${n}`).join(" ");
   await texts.putMany(Array.from({ length: 40 }, (_, n) => [`k${n}`, { text }]));
   using values = spyOn(StoreRows.prototype, "foundAt");
-  expect(await texts.find({ where: { text: { search: "w" } } }).count()).toBe(40);
+  expect(await texts.find({ where: { text: is({ search: "w" }) } }).count()).toBe(40);
   expect(values.mock.calls.length).toBe(0);
 });

@@ -51,12 +51,13 @@ await users.put("ann", 5);
 
 /** The type of a bucket checks the fields and values of indexes and queries. */
 const QUERIES = `
+import { is } from "envelopedb/client";
 import type { Bucket, Database, Entry, FieldPath, FindOptions, FoundPage, NearestOptions, PageOptions, Query, ScanOptions, Tuple } from "envelopedb/client";
 type City = { name: string; kind: "a" | "b"; pop?: number; tags: string[]; at: Date; address: { zip: string } | null; lines: { sku: string; n: number }[]; v: number[]; meta: Record<string, unknown>; ok: boolean; parent?: City };
 export async function f(db: Database) {
   const c = db.bucket<City>("c");
   await c.indexes.create("i", { fields: { name: "string", pop: "number", tags: "string[]", at: "string", "address.zip": { type: "string", caseSensitive: false }, "lines.n": "number", v: { type: "vector", dimensions: 3 }, ok: "boolean", "meta.x": "number" } });
-  const p = await c.find({ where: { kind: { in: ["a"], gte: "a0" }, pop: { gte: 5n }, tags: "x", at: { lt: new Date() }, address: { exists: false }, "lines.sku": "s", "meta.y": 5, "parent.name": "x", $or: [{ ok: true }] }, orderBy: "pop" });
+  const p = await c.find({ where: { kind: is({ in: ["a"], gte: "a0" }), pop: is({ gte: 5n }), tags: "x", at: is({ lt: new Date() }), address: is({ exists: false }), "lines.sku": "s", "meta.y": 5, "parent.name": "x", $or: [{ ok: true }] }, orderBy: "pop" });
   const n: string = p.entries[0]!.value.name + p.entries[0]!.key;
   for await (const e of c.find({ keysOnly: true })) e.key.length;
   const prepared = {} as { find: FindOptions<City>; near: NearestOptions<City>; scan: ScanOptions; page: PageOptions; keysOnly: boolean };
@@ -68,19 +69,19 @@ export async function f(db: Database) {
   // @ts-expect-error the entries may lack their values
   (await c.find({ keysOnly: prepared.keysOnly })).entries[0]!.value;
   await c.putMany([], { ifAbsent: true });
-  const byPop: Map<number, number> = await c.find({ where: { tags: { search: "x" } } }).countBy("pop");
+  const byPop: Map<number, number> = await c.find({ where: { tags: is({ search: "x" }) } }).countBy("pop");
   // @ts-expect-error
   c.find({}).countBy("nope");
-  const deleted: number = await c.find({ where: { name: { contains: "a", caseSensitive: false }, tags: { endsWith: "x" } }, offset: 1 }).delete();
+  const deleted: number = await c.find({ where: { name: is({ contains: "a", caseSensitive: false }), tags: is({ endsWith: "x" }) }, offset: 1 }).delete();
   // @ts-expect-error a number has no substrings
-  c.find({ where: { pop: { contains: "1" } } });
+  c.find({ where: { pop: is({ contains: "1" }) } });
   (await c.nearest("v", new Float32Array(3)))[0]!.value.name;
   // @ts-expect-error the type has no such field or value
   c.find({ where: { nam: "x" } });
   // @ts-expect-error the type has no such field or value
   c.find({ where: { pop: "x" } });
   // @ts-expect-error the type has no such field or value
-  c.find({ where: { pop: { gte: "x" } } });
+  c.find({ where: { pop: is({ gte: "x" }) } });
   // @ts-expect-error the type has no such field or value
   c.find({ where: { kind: "c" } });
   // @ts-expect-error the type has no such field or value
@@ -102,7 +103,7 @@ export async function f(db: Database) {
   c.find({ orderBy: ["$relevance", "pop"] });
   const u: Bucket<unknown> = c;
   const wide: Bucket<{ name: string }> = c;
-  await u.find({ where: { any: { gt: 1 } }, orderBy: "x" });
+  await u.find({ where: { any: is({ gt: 1 }) }, orderBy: "x" });
   await u.indexes.create("i", { fields: { x: "number", y: { type: "vector", dimensions: 1 } } });
   await db.bucket<any>("x").find({ where: { a: 1 } });
   await db.bucket<{ t: "a"; x: number } | { t: "b"; y: string }>("x").find({ where: { t: "a", x: 1, y: "s" } });
@@ -162,7 +163,7 @@ export const i = <T>(b: Bucket<T>): AsyncIterable<FoundPage<Entry<T>>> => b.find
 
 /** The types of reads, writes and keys follow from the codec, the schema and the type of the keys. */
 const VALUES = `
-import { type EmbeddedDatabase } from "envelopedb";
+import { type EmbeddedDatabase, is } from "envelopedb";
 import { type Bucket, type Database, type FindOptions, json, type Queue, type StandardSchema, structured, type Tuple, type Version } from "envelopedb/client";
 
 interface Session { user: string; at: Date; seen?: { times: Date[] }; pair?: [Date, number] }
@@ -181,7 +182,7 @@ export async function dates(db: Database, embedded: EmbeddedDatabase, prepared: 
   texts.push((await sessions.update("a", (old) => ({ ...old!, at: new Date() }))).at);
   await sessions.asList("l").push({ user: "ann", at: new Date() });
   await sessions.batch().put("a", { user: "ann", at: new Date() }).commit();
-  await sessions.find({ where: { at: new Date(), "seen.times": { lt: new Date() } } });
+  await sessions.find({ where: { at: new Date(), "seen.times": is({ lt: new Date() }) } });
   await sessions.find(prepared);
   texts.push((await db.bucket("s", { codec: json<Session>() }).get("a"))?.at);
   texts.push((await (await db.snapshot()).bucket<Session>("s").get("a"))?.at);
@@ -246,7 +247,7 @@ export async function tuples(db: Database) {
 export async function conditions(db: Database, token: string | null) {
   type Ticket = { [name: string]: unknown; status: "open" | "done"; token: string | null; owner: { [name: string]: unknown; age: number } };
   const loose = db.bucket<Ticket>("t");
-  await loose.find({ where: { $or: [{ status: "open" }, { other: 5 }], $not: { "owner.age": { lt: 5 } }, token: { exists: false } } });
+  await loose.find({ where: { $or: [{ status: "open" }, { other: 5 }], $not: { "owner.age": is({ lt: 5 }) }, token: is({ exists: false }) } });
   // @ts-expect-error there is no such status
   loose.find({ where: { status: "opne" } });
   // @ts-expect-error there is no such status
@@ -256,7 +257,7 @@ export async function conditions(db: Database, token: string | null) {
   // @ts-expect-error null is no condition
   loose.find({ where: { token } });
   // @ts-expect-error null is no condition
-  loose.find({ where: { token: { ne: null } } });
+  loose.find({ where: { token: is({ ne: null }) } });
   await db.bucket("t").find({ where: {} as Record<string, unknown> });
 }
 `;

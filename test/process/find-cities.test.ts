@@ -1,12 +1,12 @@
 /** Queries of real data on three nodes with four shards, whose indexes were built during writes and a failover. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
-import { connect, type Database, DuplicateError } from "../../src/client.ts";
+import { connect, type Database, DuplicateError, is } from "../../src/client.ts";
 import { Random } from "../../src/core/random.ts";
-import { newSeed } from "../seed.ts";
-import { TestCluster } from "./test-cluster.ts";
 import { OUTSIDE_FILES } from "../outside-files.ts";
 import { SCALE } from "../scale.ts";
+import { newSeed } from "../seed.ts";
+import { TestCluster } from "./test-cluster.ts";
 
 const CITIES = OUTSIDE_FILES.cities;
 const LOADED_TOGETHER = 2000;
@@ -64,26 +64,29 @@ function queryNear(city, random: Random) {
   const starts = terms.map((term) => ` ${term}`);
   const hasTerms = (_, words) => terms.length > 0 && starts.every((one) => words.includes(one));
   return random.pick([
-    [{ where: { name: { search } }, orderBy: terms[0]?.length > 2 ? "population" : undefined }, hasTerms],
+    [{ where: { name: is({ search }) }, orderBy: terms[0]?.length > 2 ? "population" : undefined }, hasTerms],
     [
-      { where: { country: { in: [country, "AT"] } }, orderBy: "population" },
+      { where: { country: is({ in: [country, "AT"] }) }, orderBy: "population" },
       (one) => one.country === country || one.country === "AT",
     ],
     [
-      { where: { country, population: { gte: population } }, orderBy: "population" },
+      { where: { country, population: is({ gte: population }) }, orderBy: "population" },
       (one) => one.country === country && one.population >= population,
     ],
     [
-      { where: { country: { in: [country, "AT"] }, population } },
+      { where: { country: is({ in: [country, "AT"] }), population } },
       (one) => [country, "AT"].includes(one.country) && one.population === population,
     ],
     [
-      { where: { country, admin, population: { lt: population } }, orderBy: "lon" },
+      { where: { country, admin, population: is({ lt: population }) }, orderBy: "lon" },
       (one) => one.country === country && one.admin === admin && one.population < population,
     ],
-    [{ where: { lat: { gt: lat - 0.05, lte: lat } }, orderBy: "lat" }, (one) => one.lat > lat - 0.05 && one.lat <= lat],
     [
-      { where: { name: { startsWith: start }, $not: { country } } },
+      { where: { lat: is({ gt: lat - 0.05, lte: lat }) }, orderBy: "lat" },
+      (one) => one.lat > lat - 0.05 && one.lat <= lat,
+    ],
+    [
+      { where: { name: is({ startsWith: start }), $not: { country } } },
       (one) => one.name.startsWith(start) && one.country !== country,
     ],
   ]);

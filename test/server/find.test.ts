@@ -1,12 +1,12 @@
 /** Indexes follow every kind of write on a node with four shards, and unique ones refuse every kind of duplicate. */
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { decodeIdentity } from "../../src/cluster/members/identity-format.ts";
-import { DuplicateError, open } from "../../src/embedded.ts";
+import { DuplicateError, is, open } from "../../src/embedded.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { tamper } from "../process/compare/tampering.ts";
-import { figure, type Served, serve, until } from "./http/served.ts";
 import { longTest } from "../scale.ts";
+import { figure, type Served, serve, until } from "./http/served.ts";
 
 const REFUSAL = 'DUPLICATE another key has the same mail in the unique index "by"; nothing was done';
 
@@ -51,7 +51,7 @@ longTest("a value with very many elements is found in its place, and a unique in
   const bucket = await indexed("wide");
   const mail = Array.from({ length: 300 }, (_, n) => `m${n}`);
   await bucket.putMany(Object.entries({ a: { mail: "m0" }, wide: { mail }, z: { mail: "n" } }));
-  expect(await keysWith(bucket, { gte: "m" })).toBe("a wide z");
+  expect(await keysWith(bucket, is({ gte: "m" }))).toBe("a wide z");
   expect(await keysWith(bucket, "m299")).toBe("wide");
   expect((await (await indexed("narrow", true)).put("wide", { mail }).catch((error) => error)).code).toBe("TOO_LARGE");
 });
@@ -70,7 +70,7 @@ test("no command, transaction or script makes a duplicate, and a swap is none", 
   await resp.ask("PEXPIRE b 1");
   await Bun.sleep(5);
   await bucket.put("heir", { mail: "x" });
-  expect(await keysWith(bucket, { gte: "" })).toBe("key-w heir renamed key-z");
+  expect(await keysWith(bucket, is({ gte: "" }))).toBe("key-w heir renamed key-z");
 });
 
 longTest("of transactions over two buckets and plain puts, one gets a unique value", async () => {
@@ -144,14 +144,14 @@ longTest("a search and another condition, or an order, use the index that finds 
     const second = await recipes.find({ ...query, limit: 2, after: first.cursor });
     return [first, second].map(({ index, entries }) => `${index} ${entries.map(({ value }) => value.rank)}`);
   };
-  const rareWord = { where: { kind: "common", title: { search: "298" } } };
+  const rareWord = { where: { kind: "common", title: is({ search: "298" }) } };
   expect(await pagesOf({ ...rareWord, orderBy: "rank" })).toEqual(["byTitle 298,2980", "byTitle 2981,2982"]);
   expect(await recipes.find(rareWord).count()).toBe(11);
-  const rareKind = { where: { kind: { gte: "r" }, title: { search: "s" } } };
+  const rareKind = { where: { kind: is({ gte: "r" }), title: is({ search: "s" }) } };
   expect(await pagesOf({ ...rareKind, orderBy: "rank" })).toEqual(["byKind 2990,2991", "byKind 2992,2993"]);
-  const commonWord = { where: { title: { search: "s ".repeat(300) } }, orderBy: "rank", reverse: true };
+  const commonWord = { where: { title: is({ search: "s ".repeat(300) }) }, orderBy: "rank", reverse: true };
   expect(await pagesOf(commonWord)).toEqual(["byRank 2999,2998", "byRank 2997,2996"]);
-  expect(await recipes.find({ where: { kind: "common", title: { search: "2989" } } })).toMatchObject({
+  expect(await recipes.find({ where: { kind: "common", title: is({ search: "2989" }) } })).toMatchObject({
     index: "byTitle",
     entries: [{ key: "k3989" }],
   });
@@ -175,11 +175,11 @@ longTest("the event loop runs during a long query, and a query cannot test one v
   const bucket = await indexed("long");
   await bucket.putMany(Array.from({ length: 12_000 }, (_, n) => [`k${n}`, { n }]));
   let hasRun = false;
-  const counted = bucket.find({ where: { n: { gte: 0 } }, scan: true }).count();
+  const counted = bucket.find({ where: { n: is({ gte: 0 }) }, scan: true }).count();
   setImmediate(() => (hasRun = true));
   expect([await counted, hasRun]).toEqual([12_000, true]);
   await bucket.put("wide", { n: Array.from({ length: 50_000 }, (_, n) => n) });
-  const where = { $and: Array.from({ length: 201 }, (_, n) => ({ n: { gte: n } })) };
+  const where = { $and: Array.from({ length: 201 }, (_, n) => ({ n: is({ gte: n }) })) };
   await expect(bucket.find({ where, prefix: "wide", scan: true }).count()).rejects.toThrow("10000000 elements");
 });
 
@@ -225,8 +225,8 @@ test("an exact value is found through an index that ignores case, and other inde
     return `${index} ${entries.map(({ key }) => key)}`;
   };
   expect([await found({ mail: { eq: "Änn@x" } }), await found({ mail: "bob@x" })]).toEqual(["byMail k0", "byMail "]);
-  expect(await members.find({ where: { mail: { in: ["änn@x", "Bob@x"] } } }).count()).toBe(2);
-  await expect(found({ mail: { startsWith: "B" } })).rejects.toThrow("name it in the option index");
+  expect(await members.find({ where: { mail: is({ in: ["änn@x", "Bob@x"] }) } }).count()).toBe(2);
+  await expect(found({ mail: is({ startsWith: "B" }) })).rejects.toThrow("name it in the option index");
   await members.indexes.create("byTeam", { fields: { team: "string", rank: "number" } });
-  expect(await found({ mail: { in: ["Änn@x", "änn@x"] }, team: { gte: "a" } })).toBe("byTeam k1,k0");
+  expect(await found({ mail: is({ in: ["Änn@x", "änn@x"] }), team: is({ gte: "a" }) })).toBe("byTeam k1,k0");
 });

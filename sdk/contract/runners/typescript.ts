@@ -1,5 +1,5 @@
 /** The runner of the TypeScript client. ../README.md describes the steps. */
-import { bytes, connect, EnvelopeError, json, ProofError, text } from "envelopedb/client";
+import { bytes, connect, EnvelopeError, json, ProofError, text, trusted } from "envelopedb/client";
 
 const clients = new Map();
 const watches = new Map();
@@ -39,7 +39,8 @@ function entryOut(step, { key, keyBytes, value }) {
 function optionsOf(step) {
   const { ifAbsent, ifPresent, ttlMs, keepTtl, level, timeoutMs, verify, reverse, limit, where, orderBy, scan } = step;
   return defined({
-    ...{ ifAbsent, ifPresent, keepTtl, level, timeoutMs, verify, reverse, limit, where, orderBy, scan },
+    ...{ ifAbsent, ifPresent, keepTtl, level, timeoutMs, verify, reverse, limit, orderBy, scan },
+    where: trusted(where),
     includeMissing: step.includeMissing,
     after: step.after,
     before: step.before,

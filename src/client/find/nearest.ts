@@ -7,9 +7,10 @@ import type { KeyCalls } from "../key-calls.ts";
 import { checkOptions } from "../known-options.ts";
 import { bucketRead } from "../transport/retrying-caller.ts";
 import type { Values } from "../values.ts";
+import { checkConditions } from "./conditions.ts";
 import type { NearestOptions, Neighbour } from "./find-types.ts";
 import { entryOf } from "./found-pages.ts";
-import { checkConditions, refuseStructured, wireOptions } from "./query-json.ts";
+import { refuseStructured, wireOptions } from "./query-json.ts";
 
 export async function nearest<T>(
   calls: KeyCalls,
@@ -20,8 +21,7 @@ export async function nearest<T>(
 ): Promise<Neighbour<KeyEntry>[]> {
   calls.requirePresent();
   refuseStructured(values.codecName);
-  const options = checkOptions("nearest", given);
-  checkConditions(options.where);
+  const options = checkConditions(checkOptions("nearest", given));
   const isList = Array.isArray(vector) ? vector.every((one) => typeof one === "number") : ArrayBuffer.isView(vector);
   if (!isList) throw new InvalidArgumentError("a vector is an array of numbers or a Float32Array");
   const query = { bucket: calls.bucket, ...wireOptions(options), field: checkedText(field) };

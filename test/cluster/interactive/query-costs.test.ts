@@ -1,6 +1,6 @@
 /** What the commit after a query waits for and reads: its span locks, its other locks, and the walk over its spans. */
 import { expect, spyOn, test } from "bun:test";
-import { connect } from "../../../src/client.ts";
+import { connect, is } from "../../../src/client.ts";
 import { Attempt } from "../../../src/cluster/commit/attempt.ts";
 import { LockSet } from "../../../src/cluster/interactive/lock-set.ts";
 import { open } from "../../../src/embedded.ts";
@@ -78,8 +78,8 @@ async function untilOneWaits(address: string, login?: string): Promise<void> {
 }
 
 test.each([
-  ["in", { in: ["ann", "cy"] }, { in: ["bob", "dan"] }, { in: ["bob", "cy"] }],
-  ["startsWith", { startsWith: "an" }, { startsWith: "ao" }, { startsWith: "a" }],
+  ["in", is({ in: ["ann", "cy"] }), is({ in: ["bob", "dan"] }), is({ in: ["bob", "cy"] })],
+  ["startsWith", is({ startsWith: "an" }), is({ startsWith: "ao" }), is({ startsWith: "a" })],
 ])("commits with %s wait for each other only if their ranges overlap", async (_, held, apart, overlapping) => {
   await using db = await openProjects();
   const { client: address } = await db.serve({ client: "127.0.0.1:0" });
@@ -153,7 +153,7 @@ test.each([
 ])("a span with %d seeks and no entry takes %s", async (count, way) => {
   await using db = await openProjects();
   using commits = watchCommits();
-  await addCounted(db, { owner: { in: Array.from({ length: count }, (_, at) => `o${at}`) } }, "a");
+  await addCounted(db, { owner: is({ in: Array.from({ length: count }, (_, at) => `o${at}`) }) }, "a");
   expect(commits.ways).toEqual([way]);
 });
 
@@ -176,7 +176,7 @@ test("a commit computes no entries of an unchanged document, however many lie in
   await projects.put("long", { text: Array.from({ length: 200 }, (_, at) => `word${at}`).join(" ") });
   using computed = spyOn(entryFormat, "entriesOf");
   using commits = watchCommits();
-  await addCounted(db, { text: { search: "word" } }, "a");
+  await addCounted(db, { text: is({ search: "word" }) }, "a");
   expect(computed.mock.calls.filter(([, { key }]) => key === "long")).toEqual([]);
   expect(commits.ways).toEqual(["sections"]);
 });

@@ -1,7 +1,7 @@
 /** Random queries in transactions, compared with plain queries on the same documents. */
 import { expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
-import { open } from "../../../src/embedded.ts";
+import { is, open } from "../../../src/embedded.ts";
 import { LONG_OPEN_TIMEOUTS } from "../../long-timeouts.ts";
 import { firstIfQuick, scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
@@ -28,21 +28,21 @@ function randomDocument(random: Random): unknown {
 function randomQuery(random: Random) {
   const owner = random.pick([
     random.pick(OWNERS),
-    { in: ["ann", "cy"] },
-    { in: ["ann", `${LONG}n`, `${LONG}z`] },
-    { gt: `${LONG}n` },
-    { startsWith: "b" },
-    { eq: "ANN", caseSensitive: false },
-    { gte: "a", endsWith: "n" },
-    { gte: "A", contains: "N", ne: "bob" },
+    is({ in: ["ann", "cy"] }),
+    is({ in: ["ann", `${LONG}n`, `${LONG}z`] }),
+    is({ gt: `${LONG}n` }),
+    is({ startsWith: "b" }),
+    is({ eq: "ANN", caseSensitive: false }),
+    is({ gte: "a", endsWith: "n" }),
+    is({ gte: "A", contains: "N", ne: "bob" }),
   ]);
   return {
     where: random.pick([
       { owner },
       { owner },
-      { owner, rank: { gte: 2 } },
-      { rank: { lt: 3 } },
-      { text: { search: random.pick(["ros", "red ros", "dawn"]) } },
+      { owner, rank: is({ gte: 2 }) },
+      { rank: is({ lt: 3 }) },
+      { text: is({ search: random.pick(["ros", "red ros", "dawn"]) }) },
       undefined,
     ]),
     orderBy: random.pick([

@@ -3,9 +3,10 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { is } from "../../../src/client.ts";
 import { packVector } from "../../../src/wire/find-request-format.ts";
 import { grpcClient } from "../../process/ports/grpc-client.ts";
-import { requester, basic, serve, until } from "./served.ts";
+import { basic, requester, serve, until } from "./served.ts";
 
 const BUCKET = "/v1/buckets/0";
 const JSON_TYPE = { "content-type": "application/json" };
@@ -241,7 +242,7 @@ test("a restore builds the indexes of the backup, and drops those that a replace
   await copy.bucket("0").indexes.create("by", { fields: { n: "number" } });
   await Bun.$`${process.execPath} ${join(import.meta.dir, "../../../src/main.ts")} restore ${directory} --replace --target ${target.client}`.quiet();
   expect([...(await copy.bucket("0").indexes.list()), ...(await copy.bucket("users").indexes.list())]).toEqual(saved);
-  expect((await copy.bucket("users").find({ where: { email: { search: "á" } } })).entries).toHaveLength(1);
+  expect((await copy.bucket("users").find({ where: { email: is({ search: "á" }) } })).entries).toHaveLength(1);
   expect(
     await copy
       .bucket("0")

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { Redis } from "ioredis";
-import { connect } from "../../../src/client.ts";
+import { connect, is } from "../../../src/client.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { MemoryPool } from "../../../src/core/memory-pool.ts";
 import { until } from "../../until.ts";
@@ -66,7 +66,7 @@ const READS: Record<string, () => Promise<unknown>> = {
   "binary gets": () => overBinary((bucket) => Promise.all(KEYS.map((key) => bucket.get(key)))),
   find: () =>
     overBinary(async (bucket) =>
-      (await bucket.find({ index: "docs", where: { n: { gte: 0 } } })).entries.map(({ value }) => value),
+      (await bucket.find({ index: "docs", where: { n: is({ gte: 0 }) } })).entries.map(({ value }) => value),
     ),
   "a scan": () =>
     overBinary(async (bucket) => (await Array.fromAsync(bucket.scan({ prefix: "doc:" }))).map(({ value }) => value)),

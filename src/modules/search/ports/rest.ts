@@ -1,15 +1,14 @@
 /** Routes for indexes and queries. The schemas give the types; the shared functions check the rest. */
 import { z } from "zod";
 import { parseExact } from "../../../core/text/exact-json.ts";
-import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
-import { AGGREGATE_FUNCTIONS, packVector } from "../../../wire/find-request-format.ts";
-import { OPERATORS } from "../query/where.ts";
-import { LIMIT_MAX } from "../query/planner.ts";
-import { askAbout, parsedIndex } from "./http-calls.ts";
 import { TIMEOUT } from "../../../server/http/json-operations.ts";
 import { bytesFields, bytesFrom, bytesJson } from "../../../server/http/json-values.ts";
 import { type Route, route } from "../../../server/http/route.ts";
 import { ENTRY, entryJson } from "../../../server/http/routes/scan.ts";
+import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
+import { AGGREGATE_FUNCTIONS, OPERATORS, packVector } from "../../../wire/find-request-format.ts";
+import { LIMIT_MAX } from "../query/planner.ts";
+import { askAbout, parsedIndex } from "./http-calls.ts";
 
 /** A schema for records would drop a field named `__proto__`. */
 const OBJECT = z.unknown().meta({ type: "object", additionalProperties: true });
@@ -48,7 +47,7 @@ const INDEX = z
 const FILTER = {
   where: OBJECT.optional().describe(
     'Such as `{"population":{"gte":50000},"name":{"contains":"burg","caseSensitive":false}}`. ' +
-      `The operators are ${OPERATORS}. ` +
+      `The operators are ${OPERATORS.join(", ")}. ` +
       '`{"$search":"printer jam"}` searches all searchable fields of an index.',
   ),
   ...bytesFields("prefix"),

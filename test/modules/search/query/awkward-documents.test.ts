@@ -1,7 +1,7 @@
 /** Pages, loops and counts of a real database equal those of a plain model, wherever awkward documents are stored. */
 import { expect, spyOn, test } from "bun:test";
-import { connect } from "../../../../src/client.ts";
 import { bytes } from "../../../../src/client/codec.ts";
+import { connect, trusted } from "../../../../src/client.ts";
 import { Random } from "../../../../src/core/random.ts";
 import { serve } from "../../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../../cli/run-main.ts";
@@ -64,6 +64,7 @@ async function paged(bucket, query, limit: number) {
 async function compareQuery(database, random: Random, stored, documents, label: string): Promise<void> {
   const query = awkwardQuery(random);
   if (random.chance(0.4)) query.where.$and = [textCondition(random)];
+  query.where = trusted(query.where);
   const message = `${label}: ${Bun.inspect(query, { depth: 5, compact: true })}`;
   const wanted = modelHits(documents, query);
   // Without `orderBy`, the index chooses the order.

@@ -1,5 +1,6 @@
 /** A reader turns pages forward and back while a writer changes the rows, and each page equals a model. */
 import { expect } from "bun:test";
+import { is } from "../../../../src/client.ts";
 import type { Random } from "../../../../src/core/random.ts";
 import { comparison, sortedKeys } from "./order-model.ts";
 
@@ -20,7 +21,7 @@ function randomQuery(random: Random) {
   return {
     ...random.pick([
       { where: { team: "x" }, orderBy: [field("priority"), field("due")] },
-      { where: { team: { in: ["x", "y"] } }, orderBy: [field("priority"), field("due")] },
+      { where: { team: is({ in: ["x", "y"] }) }, orderBy: [field("priority"), field("due")] },
       { where: { team: "x", priority: 1 }, orderBy: "due" },
       { where: {}, orderBy: [field("due"), field("priority")] },
       { where: {}, orderBy: "due" },

@@ -1,8 +1,8 @@
 /** Counts the requests, steps and look-ups of queries, and the memory that they leave behind. */
 import { heapStats } from "bun:jsc";
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
-import { connect } from "../../../../src/client.ts";
 import { Values } from "../../../../src/client/values.ts";
+import { connect, is } from "../../../../src/client.ts";
 import { PageBuffer } from "../../../../src/core/bytes/page-buffer.ts";
 import { ShardIndexes } from "../../../../src/modules/search/shard/shard-indexes.ts";
 import { StoreRows } from "../../../../src/modules/search/shard/store-rows.ts";
@@ -155,7 +155,7 @@ test("a query of one step stays one step while other requests wait", async () =>
 
 longTest("the later steps of a query yield to waiting requests, and give the same result", async () => {
   await using db = await shop(6000);
-  for (const where of [{ user: 1, isRare: false }, { user: { gte: 0 } }, { isRare: false }]) {
+  for (const where of [{ user: 1, isRare: false }, { user: is({ gte: 0 }) }, { isRare: false }]) {
     const query = () => db.remote.find({ where, scan: true, limit: 10_000, keysOnly: true });
     for (const work of [query, () => query().countBy("user"), () => query().countBy("isRare")]) {
       setWaitingCheck(() => false);
@@ -175,7 +175,7 @@ longTest("a count that believes entries passes 512 of them before it yields", as
   // With stretches, the second count would leave out the entries that the first one has passed.
   using _stretches = spyOn(StoreRows.prototype, "withStretches").mockReturnThis();
   setWaitingCheck(() => true);
-  const query = () => db.remote.find({ where: { user: { gte: 0 } } });
+  const query = () => db.remote.find({ where: { user: is({ gte: 0 }) } });
   for (const work of [() => query().count(), async () => 2 * (await query().countBy("user")).get(1)]) {
     // A step that does not yield then passes 1,024 entries.
     using _ = limitVisits(256);

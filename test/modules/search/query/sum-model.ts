@@ -1,6 +1,7 @@
 /** Random rows as JSON text, and their sums, minima, maxima and averages in the exact arithmetic of bigints. */
 import { expect } from "bun:test";
 import { bytes } from "../../../../src/client/codec.ts";
+import { is } from "../../../../src/client.ts";
 import type { Random } from "../../../../src/core/random.ts";
 
 /** The model counts in units of 10^−PLACES. */
@@ -120,8 +121,8 @@ export async function compareAggregate(bucket, rows: Rows, random: Random, label
     [{}, () => true],
     [{ kind: low }, ({ kind }) => kind === low],
     [{ kind: 9 }, () => false],
-    [{ tags: { gte: low } }, ({ tags }) => tags.some((tag) => tag >= low)],
-    [{ amount: { gt: 0 } }, ({ amounts }) => amounts.some((one) => typeof one === "bigint" && one > 0n)],
+    [{ tags: is({ gte: low }) }, ({ tags }) => tags.some((tag) => tag >= low)],
+    [{ amount: is({ gt: 0 }) }, ({ amounts }) => amounts.some((one) => typeof one === "bigint" && one > 0n)],
   ]);
   const prefix = random.pick(["", "", "k1"]);
   // Neither an order nor a limit changes which rows are added.

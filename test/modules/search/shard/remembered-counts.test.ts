@@ -1,5 +1,6 @@
 /** Repeated counts of a database equal those of a model, and visit few entries. */
 import { expect, mock, spyOn, test } from "bun:test";
+import { is } from "../../../../src/client.ts";
 import { utf8 } from "../../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../../src/core/random.ts";
 import { parseDefinition } from "../../../../src/indexing/definition.ts";
@@ -14,7 +15,7 @@ import { limitVisits } from "../query/counted-steps.ts";
 
 const COUNT = 3000;
 const HOUR = { ttlMs: 3_600_000 };
-const ANY = { where: { n: { gte: 0 } } };
+const ANY = { where: { n: is({ gte: 0 }) } };
 
 /** The values 0, 1 and 2 have a third of the documents each. Every second key has the prefix `a`. */
 async function filled() {
@@ -61,7 +62,7 @@ test("counts agree with a model between writes, in steps of any size", async () 
     const values = [...model.values()]
       .map(({ n }) => [n].flat())
       .filter((all) => all.some((n) => typeof n === "number" && n >= low));
-    const found = docs.find({ where: { n: { gte: low } } });
+    const found = docs.find({ where: { n: is({ gte: low }) } });
     expect(await found.count(), `seed ${seed}`).toBe(values.length);
     const groups = [...Map.groupBy(values.flat(), (n) => n)].map(([n, all]) => [n, all.length]).sort();
     expect([...(await found.countBy("n"))].sort(), `seed ${seed}`).toEqual(groups);
