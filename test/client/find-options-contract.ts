@@ -114,18 +114,12 @@ export function queryOptions(newBucket: () => Promise<string>, db: () => Databas
     ]) {
       const query = find(is({ ...condition, caseSensitive: false }));
       expect([(await query).index, await paged(query), await query.count()]).toEqual(["folded", keys, keys.length]);
-      expect(await paged(find(condition))).toEqual([]);
-      expect(await paged(find(condition, { index: "folded" }))).toEqual(keys);
+      expect(await paged(find(is(condition)))).toEqual([]);
+      expect(await paged(find(is(condition), { index: "folded" }))).toEqual(keys);
     }
     expect(await paged(find(is({ ne: "ANN@x.at", caseSensitive: false }), { scan: true }))).toEqual(["1", "2", "3"]);
     expect(await paged(find(is({ eq: "ann@x.at", caseSensitive: true }), { index: "folded" }))).toEqual([]);
-    for (const wrong of [
-      {},
-      { eq: undefined },
-      is({ gt: "a" }),
-      is({ startsWith: "a", lt: "b" }),
-      is({ exists: true }),
-    ])
+    for (const wrong of [{}, { eq: undefined }, { gt: "a" }, { startsWith: "a", lt: "b" }, { exists: true }])
       for (const call of [(query) => query, (query) => query.count(), (query) => query.delete()])
         expect(await failure(call(find(is({ ...wrong, caseSensitive: false }), { scan: true })))).toBeInstanceOf(
           InvalidArgumentError,
