@@ -84,12 +84,12 @@ func TestEmptyingABucketIsNotRepeatedAfterALostReply(t *testing.T) {
 	check(t, outcome(db.EmptyBucket(t.Context(), "b")), "UNKNOWN_OUTCOME unknown")
 }
 
-func TestAPageTellsItsIndexAndTheExaminedValuesIfTheNodeDoes(t *testing.T) {
+func TestAPageTellsItsIndexAndTheExaminedValues(t *testing.T) {
 	found := func(end ...any) func(exchange) {
 		return func(e exchange) { e.reply(wire.Found, append([]any{[]any{}, "next"}, end...)...) }
 	}
-	db, _ := connectFake(t, Config{}, script{wire.Find: inTurn(found("by", 21, "back"), found(nil, 3), found("by"))})
-	for _, wanted := range []string{"{[] next back by 21}", "{[] next   3}", "{[] next  by 0}"} {
+	db, _ := connectFake(t, Config{}, script{wire.Find: inTurn(found("by", 21, "back"), found(nil, 3))})
+	for _, wanted := range []string{"{[] next back by 21}", "{[] next   3}"} {
 		page, err := db.Bucket("b").Page(t.Context(), Query[string]{})
 		check(t, outcome(err), "<nil>")
 		check(t, page, wanted)

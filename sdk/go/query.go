@@ -3,8 +3,6 @@
 package envelopedb
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -27,11 +25,6 @@ const (
 	// A loop remembers so many keys until its client writes to the bucket, and then all further ones.
 	unwrittenKeysMax = 10_000
 )
-
-// Where maps the paths of fields to values or to conditions, all of which must hold:
-//
-//	Where{"city": "Oslo", "age": Where{"gte": 18}}
-type Where map[string]any
 
 // An Order is one field of [Query].OrderByFields.
 type Order struct {
@@ -72,6 +65,9 @@ const takesMissing = true
 
 // matches sends a request about the matches of a query.
 func (b Bucket[K, V]) matches(ctx context.Context, r *request, q Query[K], last ...any) (*wire.Reply, *Error) {
+	if err := checkFilter(q.Where, 0); err != nil {
+		return nil, err
+	}
 	if len(q.OrderByFields) == 0 {
 		return b.query(ctx, r, q, q.Prefix, last...)
 	}
@@ -112,35 +108,9 @@ func (b Bucket[K, V]) query(ctx context.Context, r *request, options any, prefix
 			text = append(text, `"prefix":true}`...)
 		}
 	}
-	// The JSON shows a nil of any type, and in any kind of map or struct.
-	var sent struct{ Where any }
-	if bytes.Contains(text, []byte("null")) && json.Unmarshal(text, &sent) == nil {
-		if err := refuseNil(sent.Where); err != nil {
-			return nil, err
-		}
-	}
 	r.fields = append(append(r.fields, string(text), prefixes), last...)
 	r.bucket, r.scope = b.name, wholeBucket
 	return b.outside(ctx, "queries or indexes", r)
-}
-
-// refuseNil keeps a missing parameter from finding the values that lack a token.
-func refuseNil(where any) (err *Error) {
-	parts, _ := where.([]any)
-	for _, part := range parts {
-		err = cmp.Or(err, refuseNil(part))
-	}
-	conditions, _ := where.(map[string]any)
-	for name, given := range conditions {
-		operators, _ := given.(map[string]any)
-		isNil := func(operator string) bool { operand, has := operators[operator]; return has && operand == nil }
-		if name == "$and" || name == "$or" || name == "$not" {
-			err = cmp.Or(err, refuseNil(given))
-		} else if given == nil || isNil("eq") || isNil("ne") {
-			return invalid(`the condition on %.64s is nil; write Where{"exists": false} to find values without it, or true for the others`, name)
-		}
-	}
-	return err
 }
 
 // writeCounts has the number of a client's writes to each bucket.
@@ -263,6 +233,9 @@ type Neighbour[K Key, V any] struct {
 
 // Nearest returns the values whose vectors in an indexed field are nearest to this one, the nearest first.
 func (b Bucket[K, V]) Nearest(ctx context.Context, field string, vector []float32, options NearestOptions[K]) (hits []Neighbour[K, V], err error) {
+	if failed := checkFilter(options.Where, 0); failed != nil {
+		return nil, failed
+	}
 	packed := make([]byte, 0, 4*len(vector))
 	for _, number := range vector {
 		packed = binary.LittleEndian.AppendUint32(packed, math.Float32bits(number))

@@ -32,7 +32,7 @@ func connectCluster(t *testing.T, leaders []any, faults script) *fakeCluster {
 			wire.Describe:   describe,
 			wire.Scan:       func(e exchange, _ int) { e.reply(wire.Page, true, []any{}) },
 			wire.Count:      func(e exchange, _ int) { e.reply(wire.Integer, 0) },
-			wire.Find:       func(e exchange, _ int) { e.reply(wire.Found, []any{}, nil) },
+			wire.Find:       func(e exchange, _ int) { e.reply(wire.Found, []any{}, nil, nil, 0) },
 			wire.CountFound: func(e exchange, _ int) { e.reply(wire.Counted, 0) },
 			wire.Nearest:    func(e exchange, _ int) { e.reply(wire.Neighbours, []any{}) },
 		}

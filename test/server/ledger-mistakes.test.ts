@@ -54,6 +54,15 @@ describe.each([
     await Promise.all([create("ledger", "ledger"), create("state", "state"), create("ledger")]);
   });
 
+  test("ifAbsent refuses another consistency than the call names", async () => {
+    const create = (bucket: string, consistency?: string) =>
+      database().buckets.create(bucket, { consistency, ifAbsent: true });
+    await create(`${name}-quorum`, "quorum");
+    await expect(create(`${name}-quorum`, "raft")).rejects.toThrow("exists without the consistency");
+    await expect(create("none", "quorum")).rejects.toBeInstanceOf(BucketExistsError);
+    await Promise.all([create(`${name}-quorum`, "quorum"), create(`${name}-quorum`), create("none", "raft")]);
+  });
+
   test.each(["records", "blocks"])("a follower of %s does not continue in a new ledger of that name", async (kind) => {
     const bucket = database().bucket(`${name}-${kind}`);
     const create = async (...keys: string[]) => {

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from envelopedb import BYTES, JSON, TEXT, BigInt, Codec, EnvelopeError, ProofError
+from envelopedb import BYTES, JSON, TEXT, BigInt, Codec, EnvelopeError, ProofError, trusted
 from envelopedb.aio import Database, Transaction, connect
 
 Step = dict[str, Any]
@@ -78,7 +78,8 @@ def options(step: Step) -> Step:
         "includeMissing": ("include_missing", bool),
         **{name: (name, str) for name in ("after", "before")},
         **{name: (name, key_in) for name in ("prefix", "start", "end")},
-        **{name: (name, lambda same: same) for name in ("reverse", "limit", "where", "scan", "k", "since", "previous")},
+        **{name: (name, lambda same: same) for name in ("reverse", "limit", "scan", "k", "since", "previous")},
+        "where": ("where", trusted),
     }
     return {name: convert(step[field]) for field, (name, convert) in names.items() if field in step}
 

@@ -10,7 +10,7 @@ import pytest
 from conftest import PATIENT
 
 import envelopedb.aio
-from envelopedb import errors
+from envelopedb import Is, errors, trusted
 
 
 def test_coroutines_take_their_arguments_at_the_call(node, bucket):
@@ -61,10 +61,34 @@ def test_inspect_and_mocks_see_the_kind_of_each_call(node):
 
 def test_iterators_take_their_arguments_at_the_call(bucket):
     bucket.batch().put("a", {"n": 1}).put("b", {"n": 2}).commit()
-    where, prefix = {"n": {"in": [1]}}, bytearray(b"a")
+    where, prefix = {"n": Is(in_=[1])}, bytearray(b"a")
     loops = [bucket.find(where, scan=True), bucket.scan(prefix), bucket.scan_keys(prefix=prefix)]
     where["n"]["in"][0], prefix[:] = 2, b"b"
     assert [[entry.key for entry in loop] for loop in loops] == [["a"]] * 3
+
+
+def test_a_value_never_becomes_an_operator(bucket):
+    bucket.batch().put("a", {"token": "Ab", "n": 1}).put("b", {"token": "cd", "n": 2}).commit()
+    plain = {"token": {"gt": ""}}
+    calls = [
+        lambda where: list(bucket.find(where, scan=True)),
+        lambda where: bucket.find_page(where, scan=True),
+        lambda where: bucket.sum("n", where, scan=True),
+        lambda where: bucket.nearest("v", [1], where=where),
+    ]
+    for where in (plain, {"$not": plain}, {"$or": [{"$and": (plain,)}]}, {**trusted({"n": {"gt": 0}}), **plain}):
+        for call in calls:
+            with pytest.raises(errors.InvalidArgumentError, match=r"on token .* write Is\(gt=''\)"):
+                call(where)
+    for where in ({"$not": Is(eq=1)}, {"token": {"eq": Is(gt="")}}, {"token": Is(in_=[{"gt": ""}])}):
+        with pytest.raises(errors.InvalidArgumentError):
+            calls[0](where)
+    correct = [
+        {"token": {"eq": "Ab"}},
+        copy.deepcopy({"token": Is(starts_with="a", case_sensitive=False)}),
+        trusted({"$not": {"$or": [{"n": {"gte": 2}}]}}),
+    ]
+    assert [[entry.key for entry in calls[0](where)] for where in correct] == [["a"]] * 3
 
 
 def test_the_first_errors_name_their_remedy(db, bucket):

@@ -260,7 +260,7 @@ def test_times_settings_and_infinite_bounds(db, bucket):
     end = datetime(2100, 1, 1, tzinfo=UTC)
     bucket.put("k", {"n": 1, "s": "Infinity"}, expires_at=end)
     assert [(entry.key, entry.expires_at) for entry in bucket.scan_keys()] == [("k", end)]
-    assert len(list(bucket.find({"n": {"lt": float("inf")}, "s": "Infinity"}, scan=True))) == 1
+    assert len(list(bucket.find({"n": envelopedb.Is(lt=float("inf")), "s": "Infinity"}, scan=True))) == 1
     assert list(bucket.scan(limit=0)) == []
     db.alter_bucket(bucket.name, changes=timedelta(minutes=1), quota_keys=5)
     assert db.list_buckets()[bucket.name].items() >= {("changes", "60000ms"), ("quota_keys", "5")}

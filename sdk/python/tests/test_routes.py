@@ -19,7 +19,7 @@ from envelopedb import _wire as wire
 ANSWERS = {
     wire.SCAN: (wire.PAGE, [True, []]),
     wire.COUNT: (wire.INTEGER, [0]),
-    wire.FIND: (wire.FOUND, [[], None]),
+    wire.FIND: (wire.FOUND, [[], None, None, 0]),
     wire.NEAREST: (wire.NEIGHBOURS, [[]]),
 }
 # The fields that follow the number of keys, and the width.

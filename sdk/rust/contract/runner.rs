@@ -180,7 +180,8 @@ fn order_in(field: &Value) -> Order<'_> {
 }
 
 fn find(bucket: &Bucket<Chosen>, step: &Value) -> Find<Chosen> {
-    let mut find = bucket.find(step["where"].clone()).after(step["after"].as_str()).before(step["before"].as_str());
+    let mut find =
+        bucket.find(trusted(step["where"].clone())).after(step["after"].as_str()).before(step["before"].as_str());
     if let Some(include) = step["includeMissing"].as_bool() {
         find = find.include_missing(include);
     }
@@ -310,7 +311,8 @@ async fn on_bucket(db: &Database, step: &Value) -> Result<Value> {
         "nearest" => {
             let vector: Vec<_> = list(&step["vector"]).iter().map(|number| number.as_f64().unwrap() as f32).collect();
             let search = bucket.nearest(text(&step["field"]), &vector, step["k"].as_u64().unwrap() as u32);
-            let hits = with_options!(search, step, |search, given| "where" => search.filter(given.clone()),).await?;
+            let hits =
+                with_options!(search, step, |search, given| "where" => search.filter(trusted(given.clone())),).await?;
             let hit_out = |hit: Neighbour<Vec<u8>>| {
                 let mut entry = entry_out(step, hit.entry)?;
                 entry["distance"] = json!(hit.distance);

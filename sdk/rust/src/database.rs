@@ -124,8 +124,8 @@ impl BucketSettings {
         self
     }
 
-    /// Accepts an existing bucket as it is, unless it lacks a requested durability, default expiry, history, change feed
-    /// or integrity.
+    /// Accepts an existing bucket as it is, unless it lacks a requested durability, default expiry, history, change feed,
+    /// integrity or consistency.
     pub fn if_absent(self) -> Self {
         Self { may_exist: true, ..self }
     }
@@ -149,8 +149,8 @@ impl IntoFuture for BucketSettings {
             else {
                 return Ok(());
             };
-            let advice =
-                if lacking == "integrity" { "copy its keys into a new bucket" } else { "call alter_bucket first" };
+            let is_fixed = lacking == "integrity" || lacking == "consistency";
+            let advice = if is_fixed { "copy its keys into a new bucket" } else { "call alter_bucket first" };
             let retry = exists.retry();
             Err(exists.restated(retry, format!("the bucket {name} exists without this {lacking}; {advice}")))
         }))
@@ -163,6 +163,7 @@ fn is_kept(name: &str, asked: &str, found: &BucketInfo) -> bool {
     let rank = |text: &str| ["sync", "interval", "os"].iter().position(|level| text.starts_with(level));
     match name {
         "durability" => rank(asked).is_none_or(|asked| has.and_then(rank) <= Some(asked)),
+        "consistency" => has.unwrap_or("raft") == asked,
         "integrity" => asked == "none" || has == Some(asked),
         "defaultTtl" | "history" | "changes" => {
             has.is_some()

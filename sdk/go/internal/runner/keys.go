@@ -97,7 +97,7 @@ func onBucket[K edb.Key, V any](ctx context.Context, s step, b edb.Bucket[K, V])
 	case "aggregate":
 		return aggregate(ctx, s, b)
 	case "nearest":
-		hits, err := b.Nearest(ctx, s.Field, s.Vector, edb.NearestOptions[K]{K: s.K, Where: s.Where})
+		hits, err := b.Nearest(ctx, s.Field, s.Vector, edb.NearestOptions[K]{K: s.K, Where: edb.Trusted(s.Where)})
 		list := []object{}
 		for _, hit := range hits {
 			list = append(list, object{"key": keyOut(s, hit.Key), "value": toJSON(hit.Value), "distance": hit.Distance})

@@ -160,13 +160,10 @@ func (d *decoder) found(r *Reply) {
 	if r.Entries = recordsOf(d, d.entry); d.isPresent() {
 		r.Text = d.text()
 	}
-	if d.hasMore() && d.isPresent() {
+	if d.isPresent() {
 		r.Index = d.text()
 	}
-	if d.hasMore() {
-		r.Int = d.int()
-	}
-	if d.hasMore() && d.isPresent() {
+	if r.Int = d.int(); d.hasMore() && d.isPresent() {
 		r.Previous = d.text()
 	}
 }

@@ -43,7 +43,7 @@ impl Script {
             _ if self.refuser == Some(node) => (reply::ERROR, body!["UNAVAILABLE", "scripted", 1_u8]),
             request::SCAN => (reply::PAGE, body![true, body![]]),
             request::COUNT => (reply::INTEGER, body![0_u8]),
-            request::FIND => (reply::FOUND, body![body![], None::<u8>]),
+            request::FIND => (reply::FOUND, body![body![], None::<u8>, None::<u8>, 0_u8]),
             request::COUNT_FOUND => (reply::COUNTED, body![0_u8]),
             request::NEAREST => (reply::NEIGHBOURS, body![body![]]),
             _ => (reply::DONE, body![1_u8]),

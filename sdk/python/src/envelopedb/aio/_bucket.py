@@ -227,8 +227,8 @@ class Bucket(Keys[T]):
         query = arguments.query(prefix, where=where, index=index, scan=scan, **order, **place)
         await runtime.arguments_taken()
         found = await self._found(query)
-        # The node leaves out the last fields if they have these defaults.
-        entries, cursor, used, examined, previous, *_ = found + [[], None, None, 0, None][len(found) :]
+        # The first page lacks `previous`.
+        entries, cursor, used, examined, previous, *_ = *found, None
         return Page([self._entry(fields) for fields in entries], cursor, previous, used, examined)
 
     async def _found(self, query: list[Any]) -> list[Any]:

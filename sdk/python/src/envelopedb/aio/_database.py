@@ -10,6 +10,7 @@ from .. import _arguments as arguments
 from .. import _asyncio as runtime
 from .. import _wire as wire
 from .._arguments import Duration, Terms
+from .._conditions import snake
 from .._settings import Settings
 from ..errors import BucketExistsError, InvalidArgumentError, ProofError
 from ..proofs import Head, Trust
@@ -86,7 +87,8 @@ class Database:
                     raise
                 found = (await self.list_buckets()).get(name) if wanted else None
                 if lacking := found and arguments.lacking(wanted, found):
-                    advice = "copy its keys into a new bucket" if lacking == "integrity" else "call alter_bucket first"
+                    is_fixed = lacking in ("integrity", "consistency")
+                    advice = "copy its keys into a new bucket" if is_fixed else "call alter_bucket first"
                     raise BucketExistsError(f"the bucket {name} exists without this {lacking}; {advice}") from None
 
     async def alter_bucket(self, name: str, **settings: str | int | timedelta) -> None:
@@ -104,7 +106,7 @@ class Database:
         buckets = {}
         for info in (await self._caller.ask(Effect.READ, wire.LIST_BUCKETS, [], wire.BUCKETS, self._terms.timeout))[0]:
             times = {name: f"{ms}ms" for name, ms in zip(("history", "changes"), info[5:7], strict=False) if ms}
-            more = {arguments.snake(pair[0]): pair[1] for pair in (info[7] if len(info) > 7 else [])}
+            more = {snake(pair[0]): pair[1] for pair in (info[7] if len(info) > 7 else [])}
             buckets[info[0]] = {"durability": info[3], **times, **more}
         return buckets
 
