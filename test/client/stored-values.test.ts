@@ -61,7 +61,7 @@ describe.each([
         () => db.transaction((tx) => query(tx.bucket(bucket)).delete()),
       );
       calls.push(() => bucket.migrate(() => 1, { where }));
-      if (!message.startsWith("is a")) calls.push(() => bucket.nearest("v", [1], { where }));
+      calls.push(() => bucket.nearest("v", [1], { where }));
       for (const call of calls) expect((await failure(call))?.message).toContain(message);
     }
     const keysOf = (exists) =>

@@ -5,17 +5,17 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { atFullScale } from "../scale.ts";
 import {
   link,
   linkDependencies,
   pack,
-  removeProjects,
   ROOT,
+  removeProjects,
   run,
   temporaryProject,
   unpack,
 } from "./installed-project.ts";
-import { atFullScale } from "../scale.ts";
 
 const NODENEXT = { module: "nodenext", moduleResolution: "nodenext" };
 const BUNDLER = { module: "esnext", moduleResolution: "bundler" };
@@ -163,7 +163,7 @@ export const i = <T>(b: Bucket<T>): AsyncIterable<FoundPage<Entry<T>>> => b.find
 
 /** The types of reads, writes and keys follow from the codec, the schema and the type of the keys. */
 const VALUES = `
-import { type EmbeddedDatabase, is } from "envelopedb";
+import { type EmbeddedDatabase, is, trusted } from "envelopedb";
 import { type Bucket, type Database, type FindOptions, json, type Queue, type StandardSchema, structured, type Tuple, type Version } from "envelopedb/client";
 
 interface Session { user: string; at: Date; seen?: { times: Date[] }; pair?: [Date, number] }
@@ -247,7 +247,7 @@ export async function tuples(db: Database) {
 export async function conditions(db: Database, token: string | null) {
   type Ticket = { [name: string]: unknown; status: "open" | "done"; token: string | null; owner: { [name: string]: unknown; age: number } };
   const loose = db.bucket<Ticket>("t");
-  await loose.find({ where: { $or: [{ status: "open" }, { other: 5 }], $not: { "owner.age": is({ lt: 5 }) }, token: is({ exists: false }) } });
+  await loose.find({ where: { $or: [{ status: "open" }, trusted({ other: 5 })], $not: { "owner.age": is({ lt: 5 }) }, token: is({ exists: false }) } });
   // @ts-expect-error there is no such status
   loose.find({ where: { status: "opne" } });
   // @ts-expect-error there is no such status
@@ -260,6 +260,74 @@ export async function conditions(db: Database, token: string | null) {
   loose.find({ where: { token: is({ ne: null }) } });
   await db.bucket("t").find({ where: {} as Record<string, unknown> });
 }
+`;
+
+/** Operators need a mark, and names are checked also where a type allows further fields. */
+const CONDITIONS = `
+import { type Bucket, type Database, is, type Operators, trusted, type Where } from "envelopedb/client";
+
+type Loose<T> = T & { [name: string]: unknown };
+type Item = { [name: string]: unknown; status: "new" | "old"; cents: number; tags: string[]; at: Date;
+  owner?: Loose<{ age: number }>; lines: Loose<{ n: number }>[]; labels: Record<string, string>; extra: unknown };
+type Strict = { status: "new" | "old"; cents: number };
+
+export async function f(db: Database, saved: Record<string, unknown>, min: number | undefined, range: Operators<number>) {
+  const items = db.bucket<Item>("i");
+  const strict = db.bucket<Strict>("s");
+  const record = db.bucket<Record<string, number>>("r");
+  const untyped = db.bucket("u");
+  const all = items.find({});
+  const fresh = is({ in: ["new"] });
+  const where: Where<Item> = { status: fresh, cents: is({ gte: min, lte: min }), tags: { eq: "a" }, at: new Date() };
+  items.find({ where: { ...where, "owner.age": is(range), "lines.n": 1, "labels.any": is({ ne: "" }), "extra.a.b": 1 } });
+  items.find({ where: { cents: { ...is({ gte: 1 }), lt: 5 } }, orderBy: ["owner.age", { field: "labels.any" }] });
+  await all.sum("lines.n", { by: "labels.any" });
+  await items.indexes.create("i", { fields: { "owner.age": "number", status: "string" } });
+  for (const filter of [trusted(saved), trusted(JSON.parse("{}")), trusted({ other: { gte: 1 } }), trusted(where)]) {
+    items.find({ where: filter });
+    strict.find({ where: { ...filter, status: "new", $not: filter, $or: [saved].map(trusted) } });
+    record.find({ where: { ...filter, n: 1 } });
+    untyped.find({ where: filter });
+  }
+  record.find({ where: { a: 1, B: is({ gt: 1 }), $not: { search: 1 }, $or: [{ c: { eq: 1 } }] }, orderBy: "any" }).sum("any");
+  record.find({ where: {} as Record<string, number> });
+  untyped.find({ where: { a: saved["a"], b: is({ gte: saved["b"] }), c: is({ [String(min)]: 1 }) }, orderBy: "any" });
+  const wide: Bucket<unknown>[] = [items, record];
+${[
+  ...["items", "strict", "record"].flatMap((bucket) =>
+    [
+      "{ cents: { gte: 1 } }",
+      "{ cents: range }",
+      "{ cents: { eq: 1, ne: 2 } }",
+      "{ cents: { eq: is({ gte: 1 }) } }",
+      "{ cents: is({ in: [{ gt: 1 }] }) }",
+      "{ cents: is({ gte: 1, ltee: 2 }) }",
+      "{ $and: [{ $or: [{ $not: { cents: { gte: 1 } } }] }] }",
+      "{ ...trusted(saved), cents: { gte: 1 } }",
+    ].map((where) => `${bucket}.find({ where: ${where} })`),
+  ),
+  'items.find({ where: { cents: 1, staus: "new" } })',
+  'items.find({ where: { $not: { cents: 1, staus: "new" } } }).delete()',
+  'items.find({ where: { ...trusted(saved), staus: "new" } })',
+  'items.find({ where: { status: is({ in: ["nwe"] }) } })',
+  'items.find({ where: { "owner.aeg": 1 } })',
+  'items.find({ where: { "lines.m": 1 } })',
+  'items.find({ where: { "labels.any": { gte: "" } } })',
+  'items.find({ orderBy: "cent" })',
+  'items.find({ orderBy: [{ field: "cent" }] })',
+  'all.sum("cent")',
+  'all.max("cents", { by: "staus" })',
+  'all.countBy("staus")',
+  'items.nearest("vector", [1])',
+  'items.nearest("extra", [1], { where: { staus: "new" } })',
+  'items.migrate((old: Item) => old, { where: { staus: "new" } })',
+  'items.indexes.create("i", { fields: { staus: "string" } })',
+  'db.transaction((tx) => tx.bucket(items).find({ where: { staus: "new" } }))',
+]
+  .map((call) => `  // @ts-expect-error\n  ${call};`)
+  .join("\n")}
+}
+export const cheap = { cents: is({ lt: 5 }), ...trusted({}) };
 `;
 
 const QUEUES = `
@@ -341,6 +409,7 @@ test.each(PROJECTS)(
       "client.ts": CLIENT,
       "values.ts": VALUES,
       "queries.ts": QUERIES,
+      "conditions.ts": CONDITIONS,
       "queues.ts": QUEUES,
       "client-exports.ts": everyExport("envelopedb/client", "client.d.ts"),
       "embedded.ts": EMBEDDED,

@@ -5,8 +5,8 @@
 import { OPERATORS } from "../../wire/find-request-format.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import { refusalOfYear } from "../lost-values.ts";
-import { DEPTH_MAX, LOGICAL_OPERATORS } from "../narrowing.ts";
-import type { AnyOperators, Marked, Trusted } from "./find-types.ts";
+import { DEPTH_MAX, LOGICAL_OPERATORS, seemsEmpty } from "../narrowing.ts";
+import type { AnyOperators, Marked, OnlyOperators, Trusted } from "./find-types.ts";
 
 /** JSON cannot hold a symbol, and all copies of the package share this one. It is enumerable, so a spread keeps it. */
 const MARK = Symbol.for("envelopedb.condition");
@@ -15,16 +15,14 @@ const SHOWN_ITEMS_MAX = 8;
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Makes a condition of operators, as in `{ population: is({ gte: 5 }) }`. Only its operands may come from outside. */
-export function is<const Given extends AnyOperators>(
-  operators: Given & { readonly [Name in Exclude<keyof Given, keyof AnyOperators>]: never },
-): Given & Marked {
+export function is<const Given extends AnyOperators>(operators: OnlyOperators<Given>): Given & Marked {
   if (!hasFields(operators)) throw new InvalidArgumentError("is() takes operators, as in is({ gte: 5 })");
   return marked(operators) as Given & Marked;
 }
 
 /** Copies a stored filter, and marks each of its conditions. Never put a value from a request into its argument. */
-export function trusted<const Given>(where: Given): Trusted<Given> {
-  return withMarks(where, 0) as Trusted<Given>;
+export function trusted(where: unknown): Trusted {
+  return (where === undefined ? where : withMarks(where, 0)) as Trusted;
 }
 
 function marked(operators: object): object {
@@ -34,8 +32,9 @@ function marked(operators: object): object {
 function withMarks(where: unknown, depth: number): unknown {
   if (depth > DEPTH_MAX) throw new InvalidArgumentError("the filter of trusted() is nested too deeply");
   if (Array.isArray(where)) return where.map((part) => withMarks(part, depth + 1));
-  // The query refuses what is no filter. Its copy could be an empty filter, which matches all keys.
-  if (!hasFields(where) || Object.keys(where).length === 0 || Object.hasOwn(where, MARK)) return where;
+  // The copy of a promise or a map would be an empty filter, which matches all keys.
+  if (!hasFields(where) || seemsEmpty(where) || Object.hasOwn(where, MARK))
+    throw new InvalidArgumentError("trusted() takes a filter in a plain object, as in trusted({ age: { gte: 18 } })");
   const fields = Object.entries(where).map(([name, given]) => {
     if (LOGICAL_OPERATORS.includes(name)) return [name, withMarks(given, depth + 1)];
     return [name, hasFields(given) ? marked(given) : given];
