@@ -29,7 +29,7 @@ const OPTIONS = {
   compaction: "leveled",
   compressionLevel: 1,
   prefixFilterBytes: 0,
-  blockChecks: "first",
+  blockChecks: "always",
   levelBytesBase: 256 * MIB,
   level0Tables: 4,
   tableBytesMax: 16 * MIB,

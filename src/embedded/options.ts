@@ -103,7 +103,7 @@ export interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" |
    * 64 MiB).
    */
   readonly blockCacheBytes?: number;
-  /** When the checksum of a block is verified (default: "first"). */
+  /** When the read of one key verifies its block (default: "always"). The others may return damaged data. */
   readonly blockChecks?: "always" | "first" | "never";
   /**
    * "mmap" maps tables into memory. "direct" bypasses the page cache if the file system supports that (default:

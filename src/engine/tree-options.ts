@@ -16,7 +16,7 @@ export interface TreeOptions {
   readonly compressionLevel: number;
   /** Length of the key prefixes for which new tables get an additional filter; 0: none. */
   readonly prefixFilterBytes: number;
-  /** When the checksum of a block is verified. */
+  /** When a look-up verifies a mapped, uncompressed block. All other reads always verify. */
   readonly blockChecks: BlockChecks;
   /** Tables are mapped, or read past the page cache; then only the block cache keeps blocks in memory. */
   readonly tableIo: "mmap" | "direct";
@@ -41,7 +41,7 @@ export interface TreeOptions {
   readonly values?: ValueOptions;
 }
 
-/** always: at every read. first: at the first read after opening the table. never: damage may be returned as data. */
+/** always: at every read. first: at the first read after opening the table. never. Only `always` is safe. */
 export type BlockChecks = "always" | "first" | "never";
 
 /** The owner of the data. Every table and manifest contains it; files of another owner are refused. */

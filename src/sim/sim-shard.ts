@@ -74,7 +74,7 @@ export function openSimShard(
       compression: "none" as const,
       compressionLevel: 1,
       prefixFilterBytes: 0,
-      blockChecks: "first" as const,
+      blockChecks: "always" as const,
       tableIo: "mmap" as const,
       levelBytesBase: 64 * KIB * sizeFactor,
       level0Tables: 2,

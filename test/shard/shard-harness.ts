@@ -175,7 +175,7 @@ export function testOptions(directory: string, more: Partial<ShardOptions> = {})
       compression: "none" as const,
       compressionLevel: 1,
       prefixFilterBytes: 0,
-      blockChecks: "first" as const,
+      blockChecks: "always" as const,
       tableIo: "mmap" as const,
       levelBytesBase: 64 * KIB,
       level0Tables: 2,

@@ -4,9 +4,8 @@
  * it, unpacked, in the cache. A scan uses cached blocks, reads missing ones in larger pieces into its own memory, and
  * caches nothing.
  *
- * A block is verified each time it is read from disk, unless `checks` is "never"; cached blocks are trusted. The cache
- * reuses its frames, so blocks in it are valid only for a short time: a look-up copies its value, and a scan copies the
- * block.
+ * A block is verified each time it is read from disk; cached blocks are trusted. The cache reuses its frames, so blocks
+ * in it are valid only for a short time: a look-up copies its value, and a scan copies the block.
  *
  * A failed read is repeated once; after a second failure the block counts as damaged. One thread.
  */
@@ -86,7 +85,7 @@ export class DirectBlocks implements TableBlocks {
     const { blockOffsets } = this.#table;
     const offset = blockOffsets[block]!;
     const end = start + blockOffsets[block + 1]! - offset;
-    if (this.#reading.checks !== "never") checkStoredBlock(this.#table, block, bytes, start, end, offset);
+    checkStoredBlock(this.#table, block, bytes, start, end, offset);
     openStoredBlock(this.#table, bytes, start, end, offset, place);
   }
 

@@ -23,6 +23,15 @@ export class ReadAhead {
   #lastBlock = 0;
   #lastTable: StoredTable | null = null;
   #pieceBytes = 0;
+  /**
+   * Whether the scan verifies and reads a copy of each mapped block. A job may stay in one block for seconds, in which
+   * the kernel can read the page again, and it would give the damage a new checksum.
+   */
+  readonly copiesBlocks: boolean;
+
+  constructor(copiesBlocks = true) {
+    this.copiesBlocks = copiesBlocks;
+  }
 
   has(table: StoredTable, block: number): boolean {
     return table === this.#table && block >= this.firstBlock && block < this.endBlock;
@@ -54,6 +63,11 @@ export class ReadAhead {
   /** Returns the buffer for the next read. Its old content is lost. */
   take(byteCount: number): Uint8Array {
     this.#table = null;
+    return this.nextBuffer(byteCount);
+  }
+
+  /** Like `take`, for a scan that has no bytes of its planned blocks in the buffers. */
+  nextBuffer(byteCount: number): Uint8Array {
     let buffer = this.#otherBuffer;
     if (buffer.length < byteCount) buffer = new Uint8Array(byteCount);
     this.#otherBuffer = this.#buffer;

@@ -17,7 +17,8 @@ export interface TableReading {
   /** Shared by the tables of a tree. */
   readonly filterCounts?: FilterCounts;
   readonly cold?: ColdReads;
-  readonly checks: BlockChecks;
+  /** Only `Tree.verifying` changes it. */
+  checks: BlockChecks;
   /** Holds blocks that had to be read or unpacked; null disables caching. */
   readonly cache: BlockCache | null;
   /** Null if tables are mapped. */
@@ -27,6 +28,8 @@ export interface TableReading {
    */
   readonly access: MapAccess;
 }
+
+export const UNCACHED: Readonly<TableReading> = { checks: "always", cache: null, direct: null, access: "scattered" };
 
 export interface TableBlocks {
   readonly isDirect: boolean;

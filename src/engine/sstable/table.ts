@@ -17,7 +17,7 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";
 import type { FoundVersion, VersionKind } from "../../record/version.ts";
-import { compareToTarget, findInBlock } from "./block-cursor.ts";
+import { compareToTarget, findInBlock, warmBlock } from "./block-cursor.ts";
 import { BlockPlace, EntryReader, sharedBytes, tableKeyBucket } from "./block-format.ts";
 import { bloomHas, bloomLine } from "./bloom.ts";
 import { DirectBlocks } from "./direct-blocks.ts";
@@ -27,7 +27,7 @@ import type { TableRecord } from "../manifest-format.ts";
 import { MappedBlocks } from "./mapped-blocks.ts";
 import type { ReadAhead } from "./read-ahead.ts";
 import { type StoredTable, storedTable } from "./stored-block.ts";
-import type { FilterCounts, TableBlocks, TableReading } from "./table-blocks.ts";
+import { type FilterCounts, type TableBlocks, type TableReading, UNCACHED } from "./table-blocks.ts";
 import {
   anchorOf,
   decodeTableFooter,
@@ -47,7 +47,6 @@ import type { ValueFile } from "../value-log/value-file.ts";
 import { referencesOf } from "../value-references.ts";
 import type { ValueFiles } from "../value-log/value-files.ts";
 
-const CHECKED_ONCE: TableReading = { checks: "first", cache: null, direct: null, access: "scattered" };
 const HEADS_STRIDE = 16;
 /** Prevents the optimizer from removing the reads in advance. */
 const WARMTH = new Int32Array(1);
@@ -148,6 +147,8 @@ export class Table {
   /** Every HEADS_STRIDE-th head: small enough to stay in the caches. */
   readonly #sparseHeads: Float64Array;
   readonly #filterCounts: FilterCounts;
+  /** False if each look-up verifies its block, which brings the block into the processor's cache. */
+  readonly #needsWarming: boolean;
   #valueFiles: OpenValueFiles | null = null;
   #references = 0;
   #garbage: Garbage | null = null;
@@ -156,12 +157,13 @@ export class Table {
     { path, record, footer }: TableFile,
     header: TableHeader,
     blocks: TableBlocks,
-    filterCounts: FilterCounts = { checks: 0, rejections: 0 },
+    { checks, filterCounts = { checks: 0, rejections: 0 } }: TableReading = UNCACHED,
   ) {
     this.#filterCounts = filterCounts;
     this.#blocks = blocks;
     this.isDirect = blocks.isDirect;
     this.isReadInPlace = !blocks.isDirect && isPlainVersion(footer.version);
+    this.#needsWarming = checks !== "always" || !this.isReadInPlace;
     this.path = path;
     this.record = record;
     this.footer = footer;
@@ -187,7 +189,7 @@ export class Table {
     path: string,
     record: TableRecord,
     identity: TreeIdentity,
-    reading: TableReading = CHECKED_ONCE,
+    reading: TableReading = UNCACHED,
     isLenient = false,
   ): Table {
     const file = disk.open(path, reading.direct === null ? "read" : "readDirect");
@@ -227,7 +229,7 @@ export class Table {
     const { direct } = reading;
     const blocks =
       direct === null ? new MappedBlocks(disk, stored, reading) : new DirectBlocks(stored, reading, direct);
-    const table = new Table({ path, record, footer }, header, blocks, reading.filterCounts);
+    const table = new Table({ path, record, footer }, header, blocks, reading);
     table.stored = stored;
     return table;
   }
@@ -294,6 +296,7 @@ export class Table {
     if (this.damage !== null && !this.#isReadable(target, targetBytes)) return false;
     const place = found.place;
     this.#blocks.load(this.findBlock(target, targetBytes), place, null);
+    if (this.#needsWarming) warmBlock(place);
     if (!findInBlock(found.entry, place.bytes, place.start, place.end, target, targetBytes, asOf)) return false;
     if (place.isLent) found.keepValue();
     return true;

@@ -284,7 +284,7 @@ function shapeOf(random: Random, fillsMemtables: boolean): ShardOptions {
       compression: random.chance(0.4) ? "zstd" : "none",
       compressionLevel: 1,
       prefixFilterBytes: random.chance(0.3) ? random.between(1, 4) : 0,
-      blockChecks: random.chance(0.3) ? "always" : "first",
+      blockChecks: random.chance(0.7) ? "always" : "first",
       tableIo: "mmap",
       levelBytesBase: 256 << random.below(5),
       level0Tables: random.between(1, 4),

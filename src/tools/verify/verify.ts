@@ -36,7 +36,7 @@ import { Check, decoded, type LedgerChecks, withFile } from "./check.ts";
 /** Only the options for reading matter. */
 // biome-ignore format: a list
 const READING: TreeOptions = {
-  blockChecks: "first", tableIo: "mmap", compaction: "leveled", compression: "none", compressionLevel: 1,
+  blockChecks: "always", tableIo: "mmap", compaction: "leveled", compression: "none", compressionLevel: 1,
   blockBytes: 4096, bloomBitsPerKey: 10, prefixFilterBytes: 0, level0Tables: 4, levelBytesBase: 2 ** 28,
   tableBytesMax: 2 ** 26,
 };

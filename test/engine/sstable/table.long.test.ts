@@ -258,13 +258,28 @@ describe("a table", () => {
     for (const [checks, isSeen] of [
       ["always", true],
       ["first", true],
-      ["never", false],
+      ["never", isDirect],
     ] as const) {
       disk.replace("d/1.sst", damaged);
       const table = Table.open(disk, "d/1.sst", record, IDENTITY, { checks, cache: null, direct, access: "scattered" });
       expect(outcome(() => lookUp([table], 1, key)) === "CORRUPTION", checks).toBe(isSeen);
     }
   });
+});
+
+test("a job reads the bytes that it has verified, also if the mapping changes while it is in the block", () => {
+  const disk = new MemoryDisk();
+  const record = write(disk, 1, [put("a", 1, "value"), put("b", 1, "1000")]);
+  const map = disk.map("d/1.sst");
+  disk.map = () => map;
+  const cursor = new RunCursor([Table.open(disk, "d/1.sst", record, IDENTITY)]);
+  cursor.seek(1, utf8("a"));
+  map.set(utf8("9"), Buffer.from(map).indexOf("1000"));
+  cursor.next();
+  expect(cursor.value).toEqual(utf8("1000"));
+  cursor.leave();
+  // A seek must not take the block of a failed one for verified.
+  for (const key of ["a", "b"]) expect(outcome(() => cursor.seek(1, utf8(key)))).toBe("CORRUPTION");
 });
 
 describe("what a walk says it will need of a mapped table", () => {

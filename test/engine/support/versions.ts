@@ -38,7 +38,7 @@ export const SMALL: TreeOptions = {
   compression: "none",
   compressionLevel: 1,
   prefixFilterBytes: 0,
-  blockChecks: "first",
+  blockChecks: "always",
   tableIo: "mmap",
   levelBytesBase: 4096,
   level0Tables: 3,

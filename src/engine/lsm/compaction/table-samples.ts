@@ -23,6 +23,7 @@ import { BlockPlace, BUCKET_BYTES, restartArray, writeTableKey } from "../../sst
 import { DirectBlocks } from "../../sstable/direct-blocks.ts";
 import { DirectFiles } from "../../sstable/direct-files.ts";
 import { FoundEntry, type Table, tableFor } from "../../sstable/table.ts";
+import { UNCACHED } from "../../sstable/table-blocks.ts";
 import type { ValueFiles } from "../../value-log/value-files.ts";
 import { ValuePointer } from "../../value-log/value-pointer-format.ts";
 import type { JobHome } from "./rewrite-job.ts";
@@ -36,7 +37,6 @@ const PROBE_KEY_BYTES = 1024;
 const VALUES_SHARE_MIN = 1 / 2;
 /** The blocks that were read stand for all values if they surely point to this part of their fair share. */
 const FOUND_SHARE_MIN = 1 / 2;
-const UNCACHED = { checks: "always", cache: null, direct: null, access: "scattered" } as const;
 
 export type Steps<Value = void> = Generator<void, Value>;
 
