@@ -1,5 +1,6 @@
 /** Merges the answers of steps into one page, and keeps no more hits than the page has. Any thread. */
 import { byteString } from "../../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
 import type { Hit, Plan, QueryAnswer } from "../../../indexing/query-types.ts";
 import { Groups } from "./groups.ts";
 import type { Covered, Page, PageRequest } from "./page-types.ts";
@@ -9,7 +10,9 @@ import { Totals } from "./totals.ts";
 
 /** A page ends before its limit if its keys and values would exceed this. It has at least one hit. */
 export const PAGE_BYTES_MAX = 4 * 1024 * 1024;
-/** Generated clients of gRPC accept no more than that. So a page also counts the framing of each hit, and its own. */
+/** The same for a page with an offset, unless its port takes less. */
+export const WHOLE_PAGE_BYTES_MAX = 32 * 1024 * 1024;
+/** Generated clients of gRPC accept only the former. So a page also counts the framing of each hit, and its own. */
 const HIT_FRAMING_BYTES = 48;
 const PAGE_FRAMING_BYTES = 1024;
 
@@ -41,14 +44,21 @@ export class Gathered {
       this.#totals?.add(totals!);
     }
     const all = merged(filled, this.#isReverse);
-    const count = fittingCount(all, this.request.limit);
+    const count = fittingCount(all, this.request);
     this.hits = count === all.length ? all : all.slice(0, count);
     this.before = all[count]?.position ?? this.before;
     this.#roundCount += 1;
   }
 
+  /** Throws TOO_LARGE. */
   page(covered: readonly Covered[]): Page {
     const { hits, matchCount } = this;
+    const { limit, wholeBytesMax } = this.request;
+    if (wholeBytesMax !== undefined && this.before !== null && hits.length < limit)
+      throw new EnvelopeError(
+        "TOO_LARGE",
+        `a page with an offset must be whole, but only ${hits.length} of its ${limit} entries fit into ${wholeBytesMax} bytes; use a limit of at most ${hits.length}, keysOnly, or cursors`,
+      );
     const page = { hits: this.#roundCount > 1 ? distinct(hits) : hits, hasMore: this.before !== null };
     return {
       ...page,
@@ -75,12 +85,12 @@ function distinct(hits: readonly Hit[]): readonly Hit[] {
   return last.size === hits.length ? hits : hits.filter((hit) => last.get(byteString(hit.key)) === hit);
 }
 
-function fittingCount(hits: readonly Hit[], limit: number): number {
+function fittingCount(hits: readonly Hit[], { limit, wholeBytesMax = PAGE_BYTES_MAX }: PageRequest): number {
   let byteCount = PAGE_FRAMING_BYTES;
   const first = hits.findIndex(({ key, value, position }, at) => {
     byteCount += key.length + value.length + HIT_FRAMING_BYTES;
     const cursorBytes = 2 * position.length;
-    return at === limit || (at > 0 && byteCount + cursorBytes > PAGE_BYTES_MAX);
+    return at === limit || (at > 0 && byteCount + cursorBytes > wholeBytesMax);
   });
   return first < 0 ? hits.length : first;
 }

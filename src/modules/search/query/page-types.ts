@@ -11,6 +11,11 @@ export interface PageRequest {
   /** With 0 the query only counts. */
   readonly limit: number;
   readonly keysOnly: boolean;
+  /**
+   * Set if the query has an offset. The next numbered page would skip the rest of a short one, so the page may have so
+   * many bytes, and is refused if it needs more.
+   */
+  readonly wholeBytesMax?: number | undefined;
   readonly aggregate?: Aggregate | undefined;
 }
 
