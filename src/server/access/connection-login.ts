@@ -8,8 +8,8 @@ import type { Clock } from "../../env/clock.ts";
 import type { Grant } from "../../record/system/access-format.ts";
 import { tenantOf, userTenant } from "../port/turn-shares.ts";
 import { type Access, hostOf, type Identity, type LoginOutcome } from "./access.ts";
-import { ANYBODY, type Principal } from "./principal.ts";
 import { RecordedAct } from "./audit-log.ts";
+import { ANYBODY, type Principal } from "./principal.ts";
 
 /** Refused requests before the login until the connection is closed, and the size of unread replies before it. */
 const UNAUTHENTICATED_REQUESTS_MAX = 100;
@@ -21,6 +21,8 @@ export interface LoginOwner {
   /** The user or the rights have changed. */
   principalChanged(): void;
   abort(reason: string): void;
+  /** Replaces `abort` when the login is no longer valid, if the protocol can tell the client so. */
+  dismiss?(reason: string): void;
 }
 
 export class ConnectionLogin {
@@ -94,7 +96,7 @@ export class ConnectionLogin {
   accessChanged(): void {
     const identity = this.#identity;
     const principal = identity === null ? this.#access.unauthenticated : this.#access.principalOf(identity);
-    if (principal === null) this.#owner.abort("the user or the token that it came in with is no longer good");
+    if (principal === null) this.#dismiss("the user or the token that it came in with is no longer good");
     else this.#become(principal);
   }
 
@@ -104,7 +106,7 @@ export class ConnectionLogin {
     if (this.#unauthenticatedSinceMs !== 0 && nowMs - this.#unauthenticatedSinceMs > loginTimeoutMs) {
       this.#owner.abort(`nobody logged in for ${loginTimeoutMs} ms`);
     } else if (identity !== null && this.#access.isExpired(identity)) {
-      this.#owner.abort("the token that it came in with has ended");
+      this.#dismiss("the token that it came in with has ended");
     }
   }
 
@@ -164,6 +166,11 @@ export class ConnectionLogin {
   /** Largest size of unread replies. */
   outputBytesMax(usual: number): number {
     return this.isUnauthenticated ? UNAUTHENTICATED_OUTPUT_BYTES_MAX : usual;
+  }
+
+  #dismiss(reason: string): void {
+    if (this.#owner.dismiss === undefined) this.#owner.abort(reason);
+    else this.#owner.dismiss(reason);
   }
 
   #become(principal: Principal): void {

@@ -25,21 +25,21 @@ import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import { type BinaryRequest, decodeRequest } from "../../wire/binary-request-format.ts";
 import { expand } from "../../wire/body-compression.ts";
 import { PackReader } from "../../wire/message-pack.ts";
-import type { ShownClient } from "../command-api/command-client.ts";
 import { ANYBODY } from "../access/principal.ts";
-import { draftBuckets, operationCountOf } from "./rights.ts";
-import { RequestTimer } from "./request-timer.ts";
-import type { ConnectionPort } from "../connection/connection-port.ts";
-import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
+import type { ShownClient } from "../command-api/command-client.ts";
 import { errorReply } from "../command-api/texts.ts";
+import type { ConnectionPort } from "../connection/connection-port.ts";
 import { type OwedReplies, PortConnection } from "../connection/port-connection.ts";
+import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
+import type { Pace } from "../port/turn-shares.ts";
+import { ARGUMENT_BYTES, OPERATION_BYTES } from "../port/underway.ts";
 import { type BinaryServices, BinarySession } from "./binary-session.ts";
-import type { ReplySink } from "./pending-requests.ts";
 import { FrameOutput, type WriterPool } from "./frame-output.ts";
 import { LoginGuard } from "./login-guard.ts";
-import { ARGUMENT_BYTES, OPERATION_BYTES } from "../port/underway.ts";
+import type { ReplySink } from "./pending-requests.ts";
 import { failure, TOO_MANY_REQUESTS } from "./replies.ts";
-import type { Pace } from "../port/turn-shares.ts";
+import { RequestTimer } from "./request-timer.ts";
+import { draftBuckets, operationCountOf } from "./rights.ts";
 
 const ARGUMENTS_PER_OPERATION = 4;
 const REQUEST_BYTES = ARGUMENTS_PER_OPERATION * ARGUMENT_BYTES;
@@ -151,8 +151,22 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   principalChanged(): void {
     this.session.rightsChanged();
     if (this.login.isUnauthenticated && this.session.isGreeted)
-      this.abort("a user was added, so a login is required now");
+      this.dismiss("a user was added, so a login is required now");
     else this.share.become(this.login.tenantName(this.session.keys.bucketName));
+  }
+
+  /**
+   * The client cannot log in again to ask for the outcome of a write. So each request that has begun is answered, and a
+   * last error says that no other was executed.
+   */
+  dismiss(reason: string): void {
+    if (this.isGone) return;
+    this.port.log.info("client closed", { client: this.id, address: this.remoteAddress, reason });
+    const refusal = failure("UNAUTHENTICATED", `the connection is closed: ${reason}`);
+    const doubt = failure("UNKNOWN_OUTCOME", `${refusal.message}; the request may have been executed`);
+    this.session.pending.giveUpAll(doubt, failure("UNAVAILABLE", refusal.message, "safe"));
+    this.reply(NO_REQUEST, refusal);
+    this.giveUp();
   }
 
   // ── for the connection ──
