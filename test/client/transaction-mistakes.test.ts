@@ -1,11 +1,12 @@
 /** A forgotten `await` and a call through `db` in a transaction's function are loud, and correct programs are spared. */
 import { afterAll, describe, expect, spyOn, test } from "bun:test";
-import { connect } from "../../src/client.ts";
 import { READING_COMMANDS } from "../../src/client/reading-commands.ts";
 import { Sessions } from "../../src/client/transport/sessions.ts";
+import { connect } from "../../src/client.ts";
 import { isReadRow, NAMED_ROWS } from "../../src/keys/command-table.ts";
 import { COLLECTION_CALLS } from "../../src/server/binary/collection-calls.ts";
 import { serve } from "../cli/import/served-database.ts";
+import { sentRequests } from "../cluster/interactive/sent-requests.ts";
 
 const server = await serve({ logLevel: "silent" });
 const client = await connect({ nodes: [server.address] });
@@ -65,22 +66,28 @@ test("transactions load in a runtime without the global `process`", async () => 
   expect([await child.stderr.text(), await child.exited]).toEqual(["", 0]);
 });
 
-test("a write that comes while the commit waits for its session prevents the commit", async () => {
-  await client.buckets.create("waiting");
+test.each([
+  ["a draft", () => undefined, []],
+  ["an open transaction", (bucket) => bucket.has("debit"), ["begin", "step", "step"]],
+])("a write that comes while the commit of %s waits for its session prevents the commit", async (_, first, types) => {
+  const name = `b${bucketCount++}`;
+  await client.buckets.create(name);
+  // Only the first write of a client waits for a session.
+  await using fresh = await connect({ nodes: [server.address] });
   const { acquire } = Sessions.prototype;
   let bucket;
-  using _ = spyOn(Sessions.prototype, "acquire").mockImplementation(async function (deadline) {
+  using acquiring = spyOn(Sessions.prototype, "acquire").mockImplementation(async function (deadline) {
     await outcomeOf(bucket.put("credit", 1));
     return acquire.call(this, deadline);
   });
-  const ended = client.transaction(async (tx) => {
-    bucket = tx.bucket("waiting");
+  using sent = sentRequests();
+  const ended = fresh.transaction(async (tx) => {
+    bucket = tx.bucket(name);
+    await first(bucket);
     await bucket.put("debit", 1);
   });
-  expect([await outcomeOf(ended), await client.bucket("waiting").count()]).toEqual([
-    expect.stringMatching(NAMES_AWAIT),
-    0,
-  ]);
+  expect([await outcomeOf(ended), await client.bucket(name).count()]).toEqual([expect.stringMatching(NAMES_AWAIT), 0]);
+  expect([acquiring.mock.calls.length, sent.take()]).toEqual([1, [...types, "rollback"]]);
 });
 
 describe.each([

@@ -89,7 +89,7 @@ function framedQuery(query: PromiseLike<unknown>, origin: Error): unknown {
   const fail = (cause: unknown): Promise<never> => Promise.reject(withFrames(cause, origin));
   const value: typeof start = (fulfilled, rejected) => start(null, fail).then(fulfilled, rejected);
   // biome-ignore lint/suspicious/noThenProperty: a query is awaited
-  return Object.defineProperty(query, "then", { value });
+  return Object.defineProperty(query, "then", { value, configurable: true });
 }
 
 /** Without an origin, call it in an `async` function. The errors of the program's own functions stay as they are. */

@@ -29,6 +29,16 @@ export const PLANTED_CLIENT_BUGS = {
     "{ once, isVersioned: false }",
     "{ once: undefined, isVersioned: false }",
   ),
+  "the client reads through db after a pending value": bug(
+    "transaction/transactions.ts",
+    "outerCalls.begin(() => link.noteOuterCall())",
+    "outerCalls.begin(() => undefined)",
+  ),
+  "the client asks another service after a pending value": bug(
+    "transaction/attempt.ts",
+    "if (this.#stepCount === 0 && !this.#isClosed) this.link.noteOuterCall();",
+    "",
+  ),
   "the client adds a job without its session": bug(
     "queues/producer.ts",
     '({ type: "addJobs", once,',
@@ -131,7 +141,7 @@ export const PLANTED_CLIENT_BUGS = {
 
   "the client calls a request on a lost connection unsent": bug(
     "transport/socket-channel.ts",
-    "sink.lost(reason, true)",
+    "sink.lost(reason, mayBeExecuted)",
     "sink.lost(reason, false)",
   ),
   "the client keeps a silent connection": bug("transport/socket-channel.ts", "this.#silentLooks++", "0"),

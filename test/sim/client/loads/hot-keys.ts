@@ -3,6 +3,7 @@
  * calls and open transactions use the same keys, the buckets move, and leaders are replaced in the middle of attempts.
  * list-history.ts and tied-keys.ts judge the results.
  */
+import { AsyncLocalStorage } from "node:async_hooks";
 import { text } from "../../../../src/client/codec.ts";
 import type { CallOptions, Transaction } from "../../../../src/client/database.ts";
 import { EnvelopeError } from "../../../../src/client/errors.ts";
@@ -41,6 +42,10 @@ const PATIENT = { silenceMs: 10_000, timeoutMs: 10_000 };
 // biome-ignore format: a table
 const ENDINGS = [[12, "commit"], [3, "result"], [1.5, "error"], [1.5, "refusal"], [1, "outside"], [1, "blind"]] as const;
 
+/** A service is asked in code that does not belong to the function. */
+const LOOKS = ["db", "second client", "service"] as const;
+const LOOK_CHANCE = 0.06;
+
 /** The chances of all that disturbs the drafts of a burst on its favourite list. */
 interface Mix {
   readonly plain: number;
@@ -71,6 +76,8 @@ interface Plan {
   readonly ending: (typeof ENDINGS)[number][1];
   /** The call that makes it an open transaction. */
   readonly opener: "lock" | "append" | null;
+  /** How it reads a list once more without `tx`, after its other reads. */
+  readonly look?: (typeof LOOKS)[number];
   /** Runs in the first attempt, after the first read or after all. */
   readonly pause: { readonly isEarly: boolean; readonly wait: () => Promise<unknown> } | null;
 }
@@ -98,6 +105,7 @@ class HotKeyLoad {
   readonly #history: ListHistory;
   readonly #tied: TiedKeys;
   readonly #failovers: Failovers;
+  readonly #asService = AsyncLocalStorage.snapshot();
   readonly #plainIncrements: Outcome[] = [];
   /** The work that nothing waits for before the audit. */
   readonly #background: Promise<unknown>[] = [];
@@ -117,6 +125,7 @@ class HotKeyLoad {
     const run = this.#run;
     run.expect(...["result", "error", "refusal", "call outside", "plain read"].map((as) => `reads that left: ${as}`));
     run.expect("hot keys: moves", "hot keys: deaths in an attempt", "hot keys: stale reads at a deposed leader");
+    run.expect("hot keys: outer reads that lack a commit");
     // The longer a sync takes, the more drafts read pending values.
     Object.assign(run.cluster.world.syncDelayMs, { min: 1, max: run.random.pick([3, 8]) });
     for (const program of this.#stage.programs) this.#failovers.watch(program);
@@ -163,6 +172,7 @@ class HotKeyLoad {
       written,
       ending: random.weighted(ENDINGS),
       opener: random.chance(mix.open) ? random.pick(["lock", "append"] as const) : null,
+      look: random.chance(LOOK_CHANCE) ? random.pick(LOOKS) : undefined,
       pause: pauseMs === 0 ? null : { isEarly: random.chance(0.5), wait: () => sleep(pauseMs) },
     };
   }
@@ -200,6 +210,7 @@ class HotKeyLoad {
     }
     if (plan.opener === "lock" && random.chance(0.5)) await tx.lock([lists[0]], { bucket: LISTS[lists[0]] });
     await this.#read(tx, plan, step);
+    if (plan.look !== undefined) await this.#look(program, tx, plan, step);
     if (pause?.isEarly === false && tx.attempt === 1) await pause.wait();
     if (plan.opener === "lock") await tx.lock([lists[0]], { bucket: LISTS[lists[0]] });
     if (ending === "result") return step;
@@ -226,6 +237,24 @@ class HotKeyLoad {
     else for (const list of lists) await readList(list);
     if (flag !== null) this.#tied.checkFlag(step, flag === "" ? false : flag);
     if (counter !== null) this.#tied.checkCounter(step, Number(counter));
+  }
+
+  /** Such a read may lack a commit that the attempt has seen, but then the attempt must not get past `tx.outside`. */
+  async #look(program: Program, tx: Transaction, { lists, written, look }: Plan, step: Step): Promise<void> {
+    const run = this.#run;
+    // A read through `db` is refused if the transaction writes its bucket.
+    const isLegal = (list: string): boolean => look !== "db" || (LISTS[list] === SIDE && !written.includes(list));
+    const list = lists.find(isLegal);
+    if (list === undefined) return;
+    const reader = look === "db" ? program : this.#stage.auditor;
+    const get = () => reader.start(() => reader.db.bucket(LISTS[list], { codec: text }).get(list));
+    const read = (look === "service" ? this.#asService(get) : get()).catch(() => null);
+    // While a call through `tx` is open, only the guard can notice the read.
+    if (look !== "service") await Promise.all([read, tx.bucket(HOME).get("unused")]);
+    const found = await read;
+    if (found === null || (found ?? "").startsWith(step.reads.get(list)!)) return;
+    run.count("hot keys: outer reads that lack a commit");
+    await tx.outside(() => run.fail(`step ${step.id} acts on a read by ${look} that lacks a commit which it has seen`));
   }
 
   async #write(tx: Transaction, { written, opener }: Plan, step: Step): Promise<void> {
