@@ -3,6 +3,10 @@ import { invalidArgument } from "./errors.ts";
 
 export type Given = Readonly<Record<string, unknown>>;
 
+/** The operators of a condition in the option `where`. */
+export const OPERATORS: readonly string[] =
+  "eq ne in gt gte lt lte startsWith endsWith contains exists search words phrase".split(" ");
+
 /** The value as an object that has only known options. */
 export function optionsOf(given: unknown, what: string, known: readonly string[]): Given {
   if (!isRecord(given)) throw invalidArgument(`${what} is described by an object`);

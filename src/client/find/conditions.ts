@@ -2,7 +2,7 @@
  * Decides what may stand in a filter. Only a condition that the program has marked has operators, so a value from a
  * request cannot become one. Each condition has its own mark, so a trusted filter does not cover the fields beside it.
  */
-import { OPERATORS } from "../../wire/find-request-format.ts";
+import { OPERATORS } from "../../core/given-options.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import { refusalOfYear } from "../lost-values.ts";
 import { DEPTH_MAX, LOGICAL_OPERATORS, seemsEmpty } from "../narrowing.ts";

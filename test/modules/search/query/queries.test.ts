@@ -475,8 +475,8 @@ test.each(
   [
     [{ n: { gte: Number.NaN } }, "where.n.gte is a string, a number or a boolean"],
     [{ $or: [{}, { n: { above: 1 } }] }, 'where.$or[1].n.above: "above" is no operator'],
-    [{ s: undefined }, "where.s is undefined"],
-    [{ s: ["a"] }, "write { in: […] }"],
+    [{ s: undefined }, "where.s is a string, a number or a boolean"],
+    [{ s: ["a"] }, "use the operator in"],
     [Array.from({ length: 100_000 }).reduce((inner) => ({ $not: inner }), {}), "nested deeper than 32"],
     [{ $or: Array.from({ length: 300 }, (_, n) => ({ n })) }, "256 conditions in all, at where.$or[256].n"],
   ].map(([where, message]) => ({ where, message })),
