@@ -50,6 +50,47 @@ test("a restore empties no bucket that its user cannot fill again", async () => 
   expect([restored.err, await ask("GET a")]).toEqual([containing("lacks the right write"), "1"]);
 });
 
+test.each([
+  ["a token without write", "GRANT * * read,admin,cluster", "lacks the right write"],
+  ["a token for a prefix", "GRANT * * read,admin,cluster GRANT * a* write", "lacks the right write"],
+  [
+    "a token that cannot fill a missing bucket",
+    "GRANT * * read,admin,cluster GRANT one * write",
+    "write on the bucket two",
+  ],
+  ["a token that cannot create it", "GRANT * * read,write,cluster GRANT one * admin", "admin on the bucket two"],
+  ["a token that cannot read", "GRANT * * write,admin,cluster", "lacks the right read"],
+  [
+    "a token for two buckets, with a ledger",
+    "GRANT * * cluster GRANT one * read,write,admin GRANT two * read,write,admin",
+    "write on all buckets",
+  ],
+  ["a sufficient token", "GRANT * * cluster GRANT one * read,write,admin GRANT two * read,write,admin", null],
+])("a restore judges %s before it changes anything", async (title, limits, refusal) => {
+  using place = temporaryDirectory();
+  await using server = await serve({ shards: 1 });
+  const ask = (line) => server.ask(...line.split(" "));
+  const two = title.includes("ledger")
+    ? ["BUCKET CREATE two INTEGRITY ledger", "USE two", "SET b 1"]
+    : ["USE two", "HSET b f 1"];
+  for (const line of [...two, "USE one", "SET b old"]) await ask(line);
+  await server.cli("backup", place.path);
+  for (const line of [
+    "SET b new",
+    "BUCKET DROP two FORCE",
+    "USER ADD op PASSWORD op-password ROLES admin,cluster",
+    "AUTH op op-password",
+  ])
+    await ask(line);
+  const login = {
+    ENVELOPEDB_TOKEN: [await ask(`TOKEN ISSUE op 600 ${limits}`)].flat().find((word) => word.length > 60),
+  };
+  const words = ["restore", place.path, "--replace", "--bucket", "one", "--bucket", "two", "--target", server.address];
+  const { code, err } = await runMain(words, "", login);
+  await ask("USE one");
+  expect([code === 0, err, await ask("GET b")]).toEqual([!refusal, containing(refusal ?? ""), refusal ? "new" : "old"]);
+});
+
 test("a restore among users changes none of them without --users, and revives no token", async () => {
   using place = temporaryDirectory();
   await using server = await serve({ shards: 1 });

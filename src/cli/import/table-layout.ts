@@ -199,6 +199,7 @@ function best(
   const regular = candidates.filter(({ rows, titleRows }) => titleRows >= 0 && isRegular(rows.slice(titleRows)));
   const titleRowsMax = Math.min(...regular.map(({ titleRows }) => titleRows));
   let found: TableLayout | null = null;
+  let isLikeRecord = false;
   for (const { separator, rows, titleRows, header } of candidates) {
     if (header === undefined || titleRows > titleRowsMax || header.length <= (found?.columns.length ?? 0)) continue;
     const notes: string[] = [];
@@ -210,15 +211,16 @@ function best(
     });
     if (titleRows > 0) notes.push(`the header is row ${titleRows + 1}; the rows above it are skipped`);
     // Columns other than the first and the key are often named after years or dates.
-    if ([0, columns.indexOf(required[0]!)].some((i) => isLikeValue(header[i] ?? "", rows[titleRows + 1]?.[i]))) {
-      const doubt = `the file seems to have no header, but row ${titleRows + 1} is taken for one and is not imported`;
-      notes.push(`warning: ${doubt}; ${COLUMNS_ADVICE}`);
-    }
+    isLikeRecord = [0, columns.indexOf(required[0]!)].some((i) =>
+      isLikeValue(header[i] ?? "", rows[titleRows + 1]?.[i]),
+    );
     const isSpaced = isSpacedRow(header);
     const unnamedCount = header.findIndex((name) => name.trim() !== "");
     found = { separator, isSpaced, heads: rows.slice(0, titleRows + 1), commentCount: 0, columns, unnamedCount, notes };
   }
-  return found;
+  if (found === null || !isLikeRecord) return found;
+  const doubt = `row ${found.heads.length} looks like a record, which would not be imported if it were taken for the header`;
+  throw new EnvelopeError("INVALID_ARGUMENT", `${doubt}; ${COLUMNS_ADVICE}. A first row with these names is skipped`);
 }
 
 /** Whether the rows from a header on have several cells, and most of them as many as it has. */

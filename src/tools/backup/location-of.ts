@@ -17,7 +17,8 @@ export async function locationOf(
     const address = s3Address(location);
     const { keys, warnings, ...store } = s3Settings(given, process.env, exportedVariables(), await readProfile());
     for (const warning of warnings) warn(warning);
-    return new S3Location(address, store, keys === null ? await providedKeys(store.region) : async () => keys, retries);
+    const supply = keys === null ? await providedKeys(store.region) : async () => keys;
+    return new S3Location(address, store, supply, retries, warn);
   }
   if (location !== "" && !location.includes("://")) return new DirectoryLocation(location);
   throw new EnvelopeError("INVALID_ARGUMENT", "a location is a directory or s3://bucket/prefix");

@@ -322,6 +322,13 @@ describe("rows and columns that are no data", () => {
     expect((await load("id, name and age\nid;name;age\na;Ann;3\n")).keys).toEqual(["a"]);
   });
 
+  test("a first row that looks like a record is refused, and --columns settles it either way", async () => {
+    const table = "u1,Ann\nu2,Bob\n";
+    expect(await load(table, "--key u1")).toMatchObject({ code: 1, keys: [], err: containing("--columns") });
+    expect((await load(table, "--key id --columns id,name")).keys).toEqual(["u1", "u2"]);
+    expect(await load("q1,name\nq2,Bob\n", "--key q1 --columns q1,name")).toMatchObject({ code: 0, keys: ["q2"] });
+  });
+
   test("a repeated header is skipped, but not the same word in a list", async () => {
     const joined = await load("Sales\nid,n\na,1\n\uFEFFSales\nid,n\nb,2\n", "--key id --types n:number");
     expect(joined).toMatchObject({

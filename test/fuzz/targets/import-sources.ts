@@ -175,7 +175,7 @@ export const IMPORT_SOURCES: readonly FuzzTarget[] = [
         join(fixed(7, 8), fixed(2, 4), [1], slice(some(random)), slice(some(random)), [0], slice(some(random))),
       logOf,
     ),
-    take: (input) => [...logVersions(fileOf(input), () => undefined)].length,
+    take: (input) => [...logVersions(fileOf(input))].length,
   },
   {
     name: "leveldb-manifest",
@@ -184,7 +184,7 @@ export const IMPORT_SOURCES: readonly FuzzTarget[] = [
       (random) => join([2, 3, 9, 0, 6, 0, 4, 7, 1, 5, 99], slice(storedKey(random)), slice(storedKey(random))),
       logOf,
     ),
-    take: (input) => readManifest(fileOf(input), () => undefined).tables.length,
+    take: (input) => readManifest(fileOf(input)).tables.length,
   },
   {
     name: "leveldb-table",

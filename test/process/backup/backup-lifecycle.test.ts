@@ -33,7 +33,8 @@ async function setUp(expiring = /^$/) {
     if (request.method === "DELETE") objects.delete(name);
     const found = objects.get(name);
     if (found === undefined) return new Response(null, { status: request.method === "DELETE" ? 204 : 404 });
-    if (request.method === "GET" && /GLACIER$|DEEP/.test(found.storage)) return failure(403, "InvalidObjectState");
+    if (request.method === "GET" && /GLACIER$|DEEP|^Archive/.test(found.storage))
+      return failure(403, "InvalidObjectState");
     return new Response(request.method === "GET" ? found.body : null, { headers: headersOf(name) });
   }
   const http = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch });
@@ -95,10 +96,13 @@ test("an archive replaces the backup that would expire before its segments", asy
 test("objects in a cold class are written again, and those that can be read at once are not", async () => {
   await using store = await setUp();
   await store.backUp();
-  for (const storage of ["GLACIER_IR", "GLACIER", "DEEP_ARCHIVE"]) {
+  // Google's class ARCHIVE can be read at once, and Alibaba's class Archive cannot.
+  for (const storage of ["GLACIER_IR", "ARCHIVE", "Archive", "GLACIER", "DEEP_ARCHIVE"]) {
     for (const [name, object] of store.objects) if (name.startsWith("files/")) object.storage = storage;
-    const { id, storedBytes } = await store.backUp();
-    expect(storedBytes === 0).toBe(storage === "GLACIER_IR");
+    const { out, err } = await store.run("backup", PLACE, "--json");
+    const { id, storedBytes } = JSON.parse(out);
+    const isCold = !["GLACIER_IR", "ARCHIVE"].includes(storage);
+    expect([storage, storedBytes > 0, err.split(`class ${storage} `).length - 1]).toEqual([storage, isCold, +isCold]);
     expect(await store.offline("backup", "verify", PLACE, "--backup", id)).toMatchObject({ code: 0 });
   }
 });

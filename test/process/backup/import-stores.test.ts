@@ -18,9 +18,9 @@ import { join } from "node:path";
 import { openSource } from "../../../src/cli/import/sources/open-source.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { Random } from "../../../src/core/random.ts";
+import { contents, type Served, serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { chanceBytes } from "../../fuzz/mutation.ts";
-import { contents, type Served, serve } from "../../cli/import/served-database.ts";
 import { atFullScale } from "../../scale.ts";
 
 const ENGINES = join(import.meta.dir, "../../../bench/engine");
@@ -147,27 +147,27 @@ describe.skipIf(!hasEngines)("LevelDB", () => {
     }
   });
 
-  test("a last record that a crash has cut is left out with a warning, and a missing file is damage", async () => {
+  test("a cut last record is refused until LevelDB has dropped it, and a missing file is damage", async () => {
     const path = await levelWith(numbered(3));
     truncateSync(fileWith(path, ".log"), statSync(fileWith(path, ".log")).size - 2);
-    expect(await read(path)).toMatchObject({
-      pairs: listed(numbered(2)),
-      notes: [expect.stringContaining("incomplete")],
-    });
+    await expect(read(path)).rejects.toThrow(/is incomplete.*open and close it once/);
     await levelWith(new Map(), path);
+    expect((await read(path)).pairs).toEqual(listed(numbered(2)));
     for (const extension of [".ldb", ".log"]) {
       rmSync(fileWith(path, extension));
       await expect(read(path)).rejects.toThrow(`${extension} is missing`);
     }
   });
 
-  test("writes of a running program are announced", async () => {
+  test("writes of a running program stop the import, and --resume does not skip them", async () => {
     const path = await levelWith(numbered(3));
+    const [position] = (await read(path)).positions;
     const level = openLevel(path);
     await level.open();
-    const found = await read(path, { onBatch: () => level.put(bytes("late"), bytes("1")) });
+    const outcome = await read(path, { onBatch: () => level.put(bytes("early"), bytes("1")) }).catch(String);
     await level.close();
-    expect(found).toMatchObject({ pairs: listed(numbered(3)), notes: [expect.stringContaining("a program writes")] });
+    expect(outcome).toContain("stop the program");
+    await expect(read(path, { position })).rejects.toThrow("stale");
   });
 });
 
@@ -205,7 +205,7 @@ describe.skipIf(!hasEngines)("LMDB of the npm package", () => {
     expect(filesOf(path)).toEqual(before);
   });
 
-  test("pages that a running program reuses are not taken for data", async () => {
+  test("writes of a running program stop the import, and --resume does not skip them", async () => {
     const [path, model] = [newPath(), numbered(3_500)];
     const root = library("lmdb").open({ path, overlappingSync: false, ...BINARY });
     const rewrite = () => {
@@ -217,9 +217,12 @@ describe.skipIf(!hasEngines)("LMDB of the npm package", () => {
       }
     };
     rewrite();
-    const found = await read(path, { onBatch: rewrite });
+    const [position] = (await read(path)).positions;
+    const outcome = await read(path, { onBatch: rewrite }).catch(String);
     await root.close();
-    expect(found).toMatchObject({ pairs: listed(model), notes: [expect.stringContaining("a program writes")] });
+    expect(outcome).toContain("stop the program");
+    await expect(read(path, { position })).rejects.toThrow("stale");
+    expect((await read(path)).pairs).toEqual(listed(model));
   });
 });
 

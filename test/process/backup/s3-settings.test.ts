@@ -67,6 +67,12 @@ test("an embedded database warns too", async () => {
   expect(err).toContain(`from S3_ENDPOINT, and not ${url("b")} from AWS_ENDPOINT_URL`);
 });
 
+test("without the flag, as in an embedded database, keys and AWS_ENDPOINT_URL choose that store", () => {
+  const variables = { ...KEYS, AWS_ENDPOINT_URL: url("a") };
+  const { endpoint, warnings } = s3Settings({}, variables, variables);
+  expect([endpoint.href, warnings]).toEqual([url("a"), []]);
+});
+
 const OWN = { S3_ACCESS_KEY_ID: "own", S3_SECRET_ACCESS_KEY: "secret" };
 
 test.each([

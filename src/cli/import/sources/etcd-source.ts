@@ -68,7 +68,7 @@ export class EtcdSource implements KeySource {
     source.#cluster = header.cluster_id;
     source.#revision = header.revision;
     source.#keyCount = Number(count);
-    await source.#checkVersion2(header.revision);
+    await source.#refuseVersion2();
     return source;
   }
 
@@ -109,13 +109,12 @@ export class EtcdSource implements KeySource {
   close(): void {}
 
   /** The API v2 has a store of its own, which the API v3 does not show. */
-  async #checkVersion2(revision: string): Promise<void> {
+  async #refuseVersion2(): Promise<void> {
     if (!V2_KEYS.safeParse(await this.#fetch("v2/keys", null)).success) return;
     const what = `${this.name} has keys of the API v2, which cannot be imported`;
-    const advice = "etcdctl migrate of etcd 3.4 converts them to v3";
-    // The first write of v3 makes revision 2.
-    if (revision === "1") throw new EnvelopeError("INVALID_ARGUMENT", `${what}, and none of v3 (${advice})`);
-    this.#options.note(`warning: ${what} (${advice})`);
+    const advice =
+      "convert those that you need with etcdctl migrate of etcd 3.4, and start etcd with --enable-v2=false";
+    throw new EnvelopeError("INVALID_ARGUMENT", `${what}: ${advice}`);
   }
 
   /** A lease that has ended has a negative time, so its keys have expired. */

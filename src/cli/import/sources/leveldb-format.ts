@@ -60,10 +60,10 @@ export function compareVersions(a: Version, b: Version): number {
 }
 
 /** Throws CORRUPTION, or INVALID_ARGUMENT for a database that only resembles LevelDB or has its own order of keys. */
-export function readManifest(file: SourceFile, onTorn: () => void): Manifest {
+export function readManifest(file: SourceFile): Manifest {
   const numbers = new Map<number, number>();
   const tables = new Map<string, Table>();
-  for (const edit of recordsOf(file, onTorn)) {
+  for (const edit of recordsOf(file)) {
     while (edit.remaining > 0) {
       const tag = varint(edit);
       if (tag === TAG.order) checkOrder(file, text(slice(edit)));
@@ -93,9 +93,9 @@ function foreign(file: SourceFile, what: string): EnvelopeError {
   return new EnvelopeError("INVALID_ARGUMENT", `${file.path} ${what}`);
 }
 
-/** The writes of a log, oldest first. `onTorn` is called if it ends inside a record, as after a crash. */
-export function* logVersions(file: SourceFile, onTorn: () => void): Generator<Version> {
-  for (const batch of recordsOf(file, onTorn)) {
+/** The writes of a log, oldest first. */
+export function* logVersions(file: SourceFile): Generator<Version> {
+  for (const batch of recordsOf(file)) {
     const first = batch.u64();
     const count = batch.u32();
     for (let i = 0; i < count; i++) {
@@ -107,10 +107,10 @@ export function* logVersions(file: SourceFile, onTorn: () => void): Generator<Ve
   }
 }
 
-function* recordsOf(file: SourceFile, onTorn: () => void): Generator<ByteReader> {
+function* recordsOf(file: SourceFile): Generator<ByteReader> {
   let pieces: Uint8Array[] = [];
   for (const fragment of fragmentsOf(file)) {
-    if (fragment === null) return onTorn();
+    if (fragment === null) throw cutOff(file);
     const { type, data, offset } = fragment;
     const begins = type === FRAGMENT.whole || type === FRAGMENT.first;
     // Early versions of LevelDB could leave an empty first fragment at the end of a block.
@@ -122,7 +122,13 @@ function* recordsOf(file: SourceFile, onTorn: () => void): Generator<ByteReader>
     yield readerOf(concatBytes(pieces), file, offset);
     pieces = [];
   }
-  if (pieces.length > 0) onTorn();
+  if (pieces.length > 0) throw cutOff(file);
+}
+
+/** A crash leaves only an unacknowledged record incomplete, but a partial copy looks the same and may lack any number. */
+function cutOff({ path }: SourceFile): EnvelopeError {
+  const advice = "copy it again if it is a partial copy; after a crash, open and close it once with LevelDB";
+  return new EnvelopeError("CORRUPTION", `the last record of ${path} is incomplete: ${advice}`);
 }
 
 /** Null stands for a last fragment that was not written completely. */

@@ -1,11 +1,12 @@
 /**
  * Reads a LevelDB directory without changing it: the newest version of each key, merged from its logs and tables. The
  * logs are checked and held in memory before the first key is returned. Of the tables, one block for each level is in
- * memory. A position is the last key.
+ * memory. A position is the last key, in one state of the files.
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { compareBytes, equalBytes, plainBytes, text } from "../../../core/bytes/bytes.ts";
+import { compareBytes, equalBytes, text, utf8 } from "../../../core/bytes/bytes.ts";
+import { crc32 } from "../../../core/bytes/crc32.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { hasPrefix } from "../../../core/prefix-index.ts";
 import type { KeyEntry } from "../../export/key-entry.ts";
@@ -18,7 +19,7 @@ import {
   tableVersions,
   type Version,
 } from "./leveldb-format.ts";
-import { damaged, orUnreadable, sourceFile } from "./source-file.ts";
+import { changedWhileRead, damaged, keyAt, orUnreadable, positionAfter, sourceFile } from "./source-file.ts";
 
 const LOG_BYTES_MAX = 1024 * 1024 * 1024;
 const LOG_NAME = /^(\d+)\.log$/;
@@ -32,27 +33,32 @@ interface Contents {
   readonly tables: readonly Table[];
 }
 
-export async function openLevelDb(path: string, { prefix, note }: SourceOptions): Promise<KeySource> {
-  const before = stateOf(path);
-  const explained = (cause: unknown): unknown => {
-    if (!(cause instanceof EnvelopeError) || stateOf(path) === before) return cause;
-    return new EnvelopeError("IO", `${path} has changed while it was read; stop the program that has it open`);
+export async function openLevelDb(path: string, { prefix }: SourceOptions): Promise<KeySource> {
+  const state = stateOf(path);
+  const refuseChange = (): void => {
+    if (stateOf(path) !== state) throw changedWhileRead(path);
   };
   async function* batches(position: string | null): AsyncGenerator<KeyBatch> {
-    const after = position === null ? null : plainBytes(Buffer.from(position, "base64"));
+    const after = position === null ? null : keyAt(position, state);
     try {
-      yield* batchesOf(versionsOf(path, contentsOf(path, note), after ?? prefix), prefix, after);
+      for (const { entries, last } of batchesOf(versionsOf(path, contentsOf(path), after ?? prefix), prefix, after)) {
+        refuseChange();
+        yield { entries, problems: [], position: positionAfter(last, state) };
+      }
     } catch (cause) {
-      throw explained(cause);
+      if (cause instanceof EnvelopeError) refuseChange();
+      throw cause;
     }
-    if (stateOf(path) !== before) note(`warning: a program writes to ${path}; its latest writes were not read`);
+    refuseChange();
   }
+  const whyStale = async (position: string): Promise<string | null> =>
+    keyAt(position, state) === null ? "the database has changed" : null;
   const rocksFile = namesIn(path).find((name) => ROCKSDB_NAME.test(name));
   if (rocksFile !== undefined) {
     const advice = "write its keys as JSON lines with keyBase64 and valueBase64, and import those";
     throw new EnvelopeError("INVALID_ARGUMENT", `${path} is RocksDB (it has ${rocksFile}), not LevelDB: ${advice}`);
   }
-  return { name: resolve(path), whyStale: async () => null, batches, fraction: () => null, close: () => undefined };
+  return { name: resolve(path), whyStale, batches, fraction: () => null, close: () => undefined };
 }
 
 function namesIn(path: string): string[] {
@@ -60,20 +66,17 @@ function namesIn(path: string): string[] {
 }
 
 /** Differs after every write and every compaction. */
-function stateOf(path: string): string {
+function stateOf(path: string): number {
   const names = namesIn(path).filter((name) => LOG_NAME.test(name) || name.startsWith("MANIFEST-"));
-  return names.map((name) => `${name} ${statSync(join(path, name), { throwIfNoEntry: false })?.size}`).join();
+  const sizes = names.map((name) => `${name} ${statSync(join(path, name), { throwIfNoEntry: false })?.size}`);
+  return crc32(utf8(sizes.join()));
 }
 
-function contentsOf(path: string, note: SourceOptions["note"]): Contents {
+function contentsOf(path: string): Contents {
   const current = sourceFile(join(path, "CURRENT"));
   const manifestName = /^MANIFEST-\d+(?=\r?\n$)/.exec(text(current.read(0, 64)))?.[0];
   if (manifestName === undefined) throw damaged(current, 0, "it does not name a manifest of LevelDB");
-  const torn = (name: string) => (): void =>
-    note(
-      `warning: the incomplete last record of ${join(path, name)} is left out; a crash or a partial copy causes that`,
-    );
-  const { log, earlierLog, tables } = readManifest(sourceFile(join(path, manifestName)), torn(manifestName));
+  const { log, earlierLog, tables } = readManifest(sourceFile(join(path, manifestName)));
   const logs = namesIn(path).filter((name) => {
     const number = Number(LOG_NAME.exec(name)?.[1]);
     return number >= log || number === earlierLog;
@@ -84,7 +87,7 @@ function contentsOf(path: string, note: SourceOptions["note"]): Contents {
     const advice = "open and close it once with LevelDB, which turns them into tables";
     throw new EnvelopeError("TOO_LARGE", `the logs of ${path} are larger than 1 GiB: ${advice}`);
   }
-  const logged = logs.flatMap((name) => [...logVersions(sourceFile(join(path, name)), torn(name))]);
+  const logged = logs.flatMap((name) => [...logVersions(sourceFile(join(path, name)))]);
   return { logged: logged.sort(compareVersions), tables };
 }
 
@@ -129,7 +132,11 @@ function* mergedPair(left: Versions, right: Versions): Versions {
   for (; next.done !== true; next = right.next()) yield next.value;
 }
 
-function* batchesOf(versions: Versions, prefix: Uint8Array, after: Uint8Array | null): Generator<KeyBatch> {
+function* batchesOf(
+  versions: Versions,
+  prefix: Uint8Array,
+  after: Uint8Array | null,
+): Generator<{ entries: KeyEntry[]; last: Uint8Array }> {
   let entries: KeyEntry[] = [];
   let byteCount = 0;
   let last = after;
@@ -141,9 +148,9 @@ function* batchesOf(versions: Versions, prefix: Uint8Array, after: Uint8Array | 
     entries.push({ key, value, expiryMs: 0 });
     byteCount += key.length + value.length;
     if (entries.length < BATCH_KEYS && byteCount < BATCH_BYTES) continue;
-    yield { entries, problems: [], position: key.toBase64() };
+    yield { entries, last };
     entries = [];
     byteCount = 0;
   }
-  if (last !== null) yield { entries, problems: [], position: last.toBase64() };
+  if (last !== null) yield { entries, last };
 }

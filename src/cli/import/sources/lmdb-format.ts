@@ -10,7 +10,7 @@
  *   leaf node    value length u32 | flags u16 | key length u16 | key | the value, or the number of its first page u64
  */
 import type { ByteReader } from "../../../core/bytes/byte-reader.ts";
-import { compareBytes, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { damaged, readExactly, readerOf, type SourceFile } from "./source-file.ts";
 
@@ -28,7 +28,7 @@ const DEPTH_MAX = 32;
 const PAGE = { branch: 0x01, leaf: 0x02, overflow: 0x04, packed: 0x20 } as const;
 const PAGE_KINDS = PAGE.branch | PAGE.leaf | PAGE.overflow;
 const NODE = { overflow: 0x01, tree: 0x02, several: 0x04 } as const;
-const TREE = { reverseKeys: 0x02, integerKeys: 0x08, encrypted: 0x2000 } as const;
+const ENCRYPTED = 0x2000;
 
 export interface Tree {
   readonly flags: number;
@@ -93,7 +93,7 @@ function metaAt(file: SourceFile, offset: number, headerBytes: number): Snapshot
   const version = meta.u32() & 0xffff;
   meta.skip(16);
   const [pageBytes, flags] = [meta.u32(), meta.u16()];
-  if (HEADER_BYTES_OF_VERSION.get(version) !== headerBytes || (version > 1 && (flags & TREE.encrypted) !== 0)) {
+  if (HEADER_BYTES_OF_VERSION.get(version) !== headerBytes || (version > 1 && (flags & ENCRYPTED) !== 0)) {
     const what = `is encrypted, of a 32-bit machine or of an unknown version of LMDB (${version})`;
     throw new EnvelopeError("INVALID_ARGUMENT", `${file.path} ${what}: copy it with its own mdb_dump and mdb_load 0.9`);
   }
@@ -113,42 +113,31 @@ function treeOf(data: ByteReader): Tree {
   return { flags, depth, entryCount, root };
 }
 
-/** The order of a tree's keys, unless the program that wrote it has set its own, of which the file has no trace. */
-export function orderOf({ flags }: Tree): (a: Uint8Array, b: Uint8Array) => number {
-  // Little-endian integers of one length sort as reversed keys do.
-  if ((flags & (TREE.reverseKeys | TREE.integerKeys)) === 0) return compareBytes;
-  return (a, b) => compareBytes(a.toReversed(), b.toReversed());
-}
-
-/** The keys of a tree in its order. Only `after` relies on `orderOf`. A complete walk checks the number of entries. */
+/** The keys of a tree in its order. A program may define that order, so `after` is found by a walk. It must be a key of the tree. */
 export function* leavesOf(snapshot: Snapshot, tree: Tree, after: Uint8Array | null = null): Generator<Leaf> {
   let entryCount = 0;
-  for (const node of nodesOf(snapshot, tree, after)) {
+  let isAfter = after === null;
+  for (const node of nodesOf(snapshot, tree)) {
     const leaf = leafOf(snapshot, node);
     entryCount += leaf.valueCount;
-    yield leaf;
+    if (isAfter) yield leaf;
+    else isAfter = equalBytes(leaf.key, after!);
   }
-  if (after !== null || entryCount === tree.entryCount) return;
+  if (entryCount === tree.entryCount) return;
   const offset = Math.max(0, tree.root) * snapshot.pageBytes;
   throw damaged(snapshot.file, offset, `a tree has ${entryCount} entries instead of ${tree.entryCount}`);
 }
 
-function* nodesOf(snapshot: Snapshot, tree: Tree, after: Uint8Array | null): Generator<Node> {
+function* nodesOf(snapshot: Snapshot, tree: Tree): Generator<Node> {
   const { file, pageBytes } = snapshot;
-  const order = orderOf(tree);
-  const isAfter = ({ key }: Node): boolean => after === null || order(key, after) > 0;
   // Damage can make branches share their children, which would multiply the work at every level.
   let pagesLeft = file.size() / pageBytes;
   function* below(number: number, depth: number): Generator<Node> {
     const page = pageAt(snapshot, number, depth === 1 ? PAGE.leaf : PAGE.branch, pageBytes);
     if (--pagesLeft < 0) throw page.invalid("a tree with more pages than the file");
     const nodes = nodesIn(snapshot, page);
-    if (depth === 1) return yield* nodes.filter(isAfter);
-    for (const [i, { size, flags }] of nodes.entries()) {
-      // The key of a branch node is the least one of its child.
-      const next = nodes[i + 1];
-      if (next === undefined || isAfter(next)) yield* below(size + flags * 2 ** 32, depth - 1);
-    }
+    if (depth === 1) return yield* nodes;
+    for (const { size, flags } of nodes) yield* below(size + flags * 2 ** 32, depth - 1);
   }
   if (tree.depth > 0) yield* below(tree.root, tree.depth);
 }

@@ -68,3 +68,20 @@ class FileReader extends ByteReader {
     return damaged(this.#file, this.#start, what);
   }
 }
+
+/** Keys that were read before a write would miss it, and later pages or tables may belong to another state. */
+export function changedWhileRead(path: string): EnvelopeError {
+  const advice = "stop the program that writes to it, and import again into an empty bucket";
+  return new EnvelopeError("IO", `${path} has changed while it was read; ${advice}`);
+}
+
+/** A position is valid only in the state of the files in which it was reached. */
+export function positionAfter(key: Uint8Array, state: number): string {
+  return `${state}:${key.toBase64()}`;
+}
+
+/** Null if the position belongs to another state. */
+export function keyAt(position: string, state: number): Uint8Array | null {
+  const [found, key = ""] = position.split(":");
+  return found === String(state) ? Uint8Array.fromBase64(key) : null;
+}

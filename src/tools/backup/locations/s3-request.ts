@@ -20,6 +20,8 @@ export interface S3Request {
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
+  /** The value of the header Range. */
+  readonly range?: string;
 }
 
 export interface S3Answer {
@@ -79,7 +81,7 @@ async function signed(
   const { buildQueryString, escapeUriPath } = await import("@smithy/core/protocols");
   const { Hash } = await import("@smithy/core/serde");
   const { endpoint, region, accessKeyId, secretAccessKey, sessionToken } = settings;
-  const { method, query = {}, body = EMPTY_BYTES } = request;
+  const { method, query = {}, body = EMPTY_BYTES, range } = request;
   const { protocol, hostname, host } = endpoint;
   const path = `${endpoint.pathname.replace(/\/+$/, "")}/${escapeUriPath(request.path)}`;
   const md5 = method === "PUT" && { "content-md5": createHash("md5").update(body).digest("base64") };
@@ -94,7 +96,7 @@ async function signed(
     path,
     query,
     body,
-    headers: { host, ...md5 },
+    headers: { host, ...md5, ...(range && { range }) },
   });
   const search = buildQueryString(query);
   const url = `${endpoint.origin}${path}${search === "" ? "" : `?${search}`}`;

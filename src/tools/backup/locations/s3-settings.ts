@@ -101,8 +101,8 @@ export function s3Settings(
   const warnings: string[] = [];
   const keys = keysOf(variables, profile, warnings);
   const general = variables.find("AWS_ENDPOINT_URL");
-  const own = [...(flags.isEndpointOfVariable ? general : []), ...variables.find(...ENDPOINT_VARIABLES)];
-  const stores = [...own, ...general];
+  const own = [...(flags.isEndpointOfVariable ? general : []), ...variables.find(...ENDPOINT_VARIABLES), ...general];
+  const stores = [...own];
   if (profile?.endpoint)
     stores.push({ value: profile.endpoint, source: `the profile ${profile.name}`, isOfFile: false });
   const [chosen] = keys === null ? stores : own;
