@@ -5,7 +5,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import type { Grant } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { rightsText } from "./roles.ts";
-import { isTokenId } from "./tokens.ts";
+import { isTokenId } from "../../core/text/token-id.ts";
 import { parseGrants, parseUserOptions, type UserOptions } from "./user-options.ts";
 import { exactText } from "./bucket-name.ts";
 

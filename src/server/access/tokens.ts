@@ -119,11 +119,6 @@ function textOf(bytes: Uint8Array): string {
   return bytes.toBase64({ alphabet: "base64url", omitPadding: true });
 }
 
-/** Whether the text has the form of a token's id. Any other text may be a secret. */
-export function isTokenId(text: string): boolean {
-  return /^[0-9a-f]{32}$/.test(text);
-}
-
 /** The name of the entry that revokes all tokens of a user. */
 export function userRevocation(userId: number): string {
   return `${OF_USER}${userId}`;

@@ -6,7 +6,7 @@ import { type Grant, isAccessName } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";
 import { grantDetails } from "../access/act-details.ts";
 import { BUILT_IN_ROLES, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
-import { INVALID_NAME, isManageable, NO_MANAGER, putUserEntry } from "./access-entries.ts";
+import { checkGrants, INVALID_NAME, isManageable, NO_MANAGER, putUserEntry } from "./access-entries.ts";
 import { act, inquire, InUse, NotFound, type Parsed, perform, query } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 
@@ -37,14 +37,14 @@ export function describeRole(actor: LoginActor, name: string): Waiting<RoleInfo>
 export function addRole(actor: LoginActor, name: string, grants: Parsed<readonly Grant[]>): Waiting {
   return perform(actor, act("role|add", name, grantDetails(grants)), function* () {
     if (actor.access.content.roles.has(name)) throw new InUse("there is such a role already");
-    yield* saveRole(actor.access, name, grants);
+    yield* saveRole(actor, name, grants);
   });
 }
 
 export function changeRole(actor: LoginActor, name: string, grants: Parsed<readonly Grant[]>): Waiting {
   return perform(actor, act("role|set", name, grantDetails(grants)), function* () {
     if (!actor.access.content.roles.has(name)) throw notChangeable(name);
-    yield* saveRole(actor.access, name, grants);
+    yield* saveRole(actor, name, grants);
   });
 }
 
@@ -81,12 +81,14 @@ function infoOf({ content }: Access, name: string): RoleInfo | null {
   return grants === undefined ? null : { name, builtIn: BUILT_IN_ROLES.has(name), grants };
 }
 
-function* saveRole(access: Access, name: string, grants: Parsed<readonly Grant[]>): Waiting {
+function* saveRole(actor: LoginActor, name: string, grants: Parsed<readonly Grant[]>): Waiting {
+  const { access } = actor;
   if (grants instanceof EnvelopeError) throw grants;
   if (!isAccessName(name)) throw INVALID_NAME;
   if (BUILT_IN_ROLES.has(name) || name === LEAVES_DEFAULT_OPEN)
     throw invalidArgument(`the role '${name}' cannot be changed`);
   const { roles } = access.content;
+  checkGrants(actor, grants, roles.get(name)?.grants);
   // A role that was deleted while in use is still named by its users, who would get the new rights unasked.
   const holders = roles.has(name) ? [] : holdersOf(access, name);
   if (holders.length > 0) {

@@ -185,6 +185,37 @@ test("text that cannot be the id of a token is not reported as revoked", async (
   }
 });
 
+test("an id with one wrong digit, or two exchanged ones, is not reported as revoked", async () => {
+  const { id } = (await root("POST /v1/tokens", { user: "ann", seconds: 60 })).json;
+  const replaced = (at: number, digits: string) => id.slice(0, at) + digits + id.slice(at + digits.length);
+  const slips = [...id].flatMap((digit, at) => [
+    replaced(at, digit === "0" ? "1" : "0"),
+    replaced(at, (id[at + 1] ?? "") + digit),
+  ]);
+  for (const slip of slips.filter((text) => text !== id))
+    expect((await root(`DELETE /v1/tokens/${slip}`)).json?.error.message).toContain("typing error");
+  expect((await root(`DELETE /v1/tokens/${id}`)).status).toBe(204);
+});
+
+test("a grant on a bucket with a stray space or an impossible name is refused", async () => {
+  const outcomes = async (bucket: string) => {
+    const grants = [{ bucket, rights: ["read"] }];
+    const answers = [
+      await root("POST /v1/roles", { name: "slip", grants }),
+      await root("POST /v1/users", { name: "slip", password: PASSWORD, grants }),
+      await root("POST /v1/tokens", { user: "ann", seconds: 60, grants }),
+    ];
+    return answers.map(({ status }) => status < 300);
+  };
+  for (const bucket of ["cities ", " cit*", "a/b"]) expect(await outcomes(bucket)).toEqual([false, false, false]);
+  await root("POST /v1/buckets", { name: "cities " });
+  expect(await outcomes("cities ")).toEqual([true, true, true]);
+  await root("DELETE /v1/buckets/cities%20");
+  const { grants } = (await root("GET /v1/users/slip")).json;
+  expect((await root("PATCH /v1/users/slip", { grants })).status).toBeLessThan(300);
+  for (const kind of ["users", "roles"]) await root(`DELETE /v1/${kind}/slip`);
+});
+
 test("the refusal to remove a built-in role says that it is one", async () => {
   const { status, json } = await root("DELETE /v1/roles/reader");
   expect([status, json.error.message]).toEqual([404, expect.stringMatching(/^there is no such role.*built in/)]);
