@@ -36,6 +36,16 @@ export type Need =
   /** A login for the user itself, whose name is this argument or absent; `cluster` for other users. */
   | { readonly kind: "self"; readonly at: number };
 
+/** What a command destroys beyond the keys that it names. The console asks before it runs such a command. */
+export interface Loss {
+  /** A sentence for the user. */
+  readonly effect: string;
+  /** The kind of thing that is lost, and the argument that names it. Without one it is the selected bucket. */
+  readonly of?: readonly [kind: string, at?: number];
+  /** Absent if every form of the command destroys. */
+  readonly when?: (request: RequestArguments) => boolean;
+}
+
 /** The facts that a row states. */
 export interface CommandFacts {
   /** A function chooses them by the arguments. */
@@ -43,6 +53,7 @@ export interface CommandFacts {
   /** Redis's flags, and with an `@` the ACL categories that do not follow from them: "write fast @string". */
   readonly flags: string;
   readonly audit?: Audit;
+  readonly loss?: Loss;
   readonly keys?: CommandKeys;
   /** The positions of the keys, if they depend on the arguments. It then replaces `keys`. */
   readonly findKeys?: (request: RequestArguments) => readonly number[];

@@ -40,7 +40,7 @@ export const ALL_KEYS: CommandKeys = [1, -1, 1];
 const ABSENT_FACTS: object = Object.fromEntries([
   "rights", "flags", "audit", "keys", "docs", "keySpecs", "tips", "exclusive", "order", "immediate", "afterBegin",
   "whileSubscribed", "selectsBucket", "isScript", "takesList", "timedAs", "hasNoSecrets", "hidden", "forms",
-  "findKeys", "needsScript", "collection",
+  "findKeys", "needsScript", "collection", "loss",
 ].map((fact) => [fact, undefined]));
 
 /** `syntax` is the name and the usage, as in "expire <key> <seconds>". */

@@ -1,6 +1,8 @@
 /** The routes of the console's command line, and its completion. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { complete } from "../../../src/console/completion.ts";
+import { PORT_MODULES } from "../../../src/node/port-modules.ts";
+import { commandTable } from "../../../src/server/commands.ts";
 import { type ServedNode, serveNode } from "../monitor/served-node.ts";
 
 const PATH = "/v1/console/commands";
@@ -34,6 +36,57 @@ test("a line is split as by redis-cli, and runs in its bucket", async () => {
   expect(await run("SET astray 1", "dropped")).toStartWith("-ERR no such bucket");
   expect(await node.say("BUCKET", "LIST")).not.toContain("dropped");
   expect(await node.say("EXISTS", "astray")).toBe(0);
+});
+
+test("a destructive command gets a question that names what is lost, and does not run", async () => {
+  await node.say("SET", "kept", "1");
+  const ask = async (line: string) => {
+    const body = JSON.stringify({ bucket: "0", line, asks: true });
+    const response = await node.request(PATH, {
+      method: "POST",
+      body,
+      headers: { "content-type": "application/json" },
+    });
+    return response.headers.has("envelope-bucket")
+      ? null
+      : (({ kind, name }) => `${kind} ${name}`)(await response.json());
+  };
+  for (const [line, subject] of [
+    ["flushdb async", "bucket 0"],
+    [String.raw`"\x46LUSHALL"`, "command FLUSHALL"],
+    ["BUCKET drop 'shop'", "bucket shop"],
+    ["BUCKET DROP", null],
+    ["FT.DROPINDEX all dD", "index all"],
+    ["FT.DROPINDEX dd", null],
+    ["BUCKET SCHEMA PURGE shop", "bucket shop"],
+    ["BUCKET SCHEMA LIST purge", null],
+    ["BUCKET MOVE shop SHARD 0 NOWAIT FORGETPAST", "bucket shop"],
+    ["FUNCTION FLUSH", "command FUNCTION FLUSH"],
+    ["FUNCTION RESTORE x REPLACE", "command FUNCTION RESTORE"],
+    ["TOKEN ROTATE NOW", "command TOKEN ROTATE"],
+    ["TOKEN REVOKE USER ann", "user ann"],
+    ["DEL other", null],
+  ])
+    expect([line, await ask(line)]).toEqual([line, subject]);
+  expect(await node.say("EXISTS", "kept")).toBe(1);
+});
+
+test("every command that changes more than its keys states its loss, or is known to have none", () => {
+  const rows = commandTable(PORT_MODULES).entries.flatMap((entry) =>
+    entry.subcommands.length === 0
+      ? [entry]
+      : entry.subcommands.map((inner) => ({ ...inner, name: `${entry.name} ${inner.name}` })),
+  );
+  const changing = rows.filter(
+    ({ audit, isWrite, keys, findKeys }) => audit || (isWrite && keys[0] === 0 && !findKeys),
+  );
+  // These only read, add, or change settings and connections. A new command needs a `loss`, or a place in this list.
+  const lossless = `commit, bucket list, bucket info, bucket hotkeys, bucket create, bucket alter, bucket quota,
+    bucket number, bucket help, flush, merge, ft.create, function load, client kill, client pause, client unpause,
+    config set, config unset, config resetstat, config rewrite, monitor, debug, member add, member transfer,
+    member replicas, member repair, growth start, growth cancel, backup pin, backup origins, user add, user set,
+    user unlock, user password, token issue, acl setuser`.split(/,\s+/);
+  expect(changing.filter(({ loss }) => loss === undefined).map(({ name }) => name)).toEqual(lossless);
 });
 
 test("waiting, state of the connection and huge replies are refused, and no connection stays", async () => {

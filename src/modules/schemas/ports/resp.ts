@@ -24,7 +24,10 @@ export const SCHEMA_SUBCOMMAND = subcommand(
   -4,
   "The JSON Schema that the bucket's values must fit, and its versions.",
   schema,
-  { rights: LOGIN },
+  {
+    rights: LOGIN,
+    loss: { of: ["bucket", 3], effect: "All its schemas are removed.", when: (request) => request.word(2) === "purge" },
+  },
 );
 
 function schema(client: ConnectedClient, request: RequestArguments): void {

@@ -36,7 +36,8 @@ export const SEARCH_COMMANDS: readonly CommandEntry[] = [
   command("ft.info <index>", 2, "The definition of an index, and the number of its documents", info, READS),
   command("ft._list", 1, "The names of the indexes in the bucket", list, READS),
   command("ft.dropindex <index> [DD]", -2, "Drops an index, and with DD its documents", drop,
-    { ...CHANGES, rights: ADMIN_RIGHTS["index|drop"] }),
+    { ...CHANGES, rights: ADMIN_RIGHTS["index|drop"],
+      loss: { of: ["index", 1], effect: "All documents of the index are deleted.", when: deletesDocuments } }),
 ];
 
 /** The figures of Redis's own structures. They are 0, and are there because node-redis 4 reads FT.INFO by position. */
@@ -119,9 +120,13 @@ function list(client: ConnectedClient, request: RequestArguments): void {
 }
 
 /** The documents go first, so that the command can be repeated after a failure. */
+function deletesDocuments(request: RequestArguments): boolean {
+  return request.count === 3 && request.word(2) === "dd";
+}
+
 function drop(client: ConnectedClient, request: RequestArguments): void {
   const name = request.text(1);
-  const deletes = request.count === 3 && request.word(2) === "dd";
+  const deletes = deletesDocuments(request);
   // redis-py 4 and 5 send an empty argument in place of DD.
   if (request.count > 3 || (request.count === 3 && !deletes && request.byteCount(2) > 0))
     return client.replyError(SYNTAX);

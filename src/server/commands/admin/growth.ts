@@ -46,7 +46,9 @@ export const GROWTH_COMMANDS: readonly CommandEntry[] = [
 export const MOVE_SUBCOMMAND = subcommand(
   "move <name> SHARD <number>|SPREAD|SLOTS|CANCEL [FORGETPAST] [NOWAIT]", -4,
   "Move a bucket into one shard, or spread it over all.", move,
-  { audit: { namesBucket: true, details: detailsOfMove } });
+  { audit: { namesBucket: true, details: detailsOfMove },
+    loss: { of: ["bucket", 2], effect: "Its history and its kept changes are removed.",
+      when: (request) => [4, 5, 6].some((at) => at < request.count && request.word(at) === "forgetpast") } });
 
 function plan(client: ConnectedClient, request: RequestArguments): void {
   const asked = growthIn(request);

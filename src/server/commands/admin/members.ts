@@ -31,7 +31,7 @@ export const MEMBER_COMMANDS: readonly CommandEntry[] = [
     subcommand("add <name> <host:port>", 4, "Reserve the name for a node that will join from there.", add,
       { audit: AUDITED }),
     subcommand("remove <name> [FORCE]", -3, "Move the member's replicas to others, then remove it.", remove,
-      { audit: AUDITED }),
+      { audit: AUDITED, loss: { of: ["member", 2], effect: "The node leaves the cluster." } }),
     subcommand("transfer <shard> <name>", 4, "Let a member that votes in the shard lead it.", transfer,
       { audit: AUDITED }),
     subcommand("replicas <count>", 3, "Set the number of replicas of each shard.", replicas, { audit: AUDITED }),

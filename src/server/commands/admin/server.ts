@@ -35,7 +35,7 @@ export const SERVER_COMMANDS: readonly CommandEntry[] = [
     { rights: LOGIN, flags: "admin no_async_loading noscript", docs: "server 1.0.0 O(1)" }),
   command("shutdown [NOSAVE|SAVE] [NOW] [FORCE]", -1, "Stops the node", shutdown,
     { rights: CLUSTER, audit: AUDITED, flags: "admin noscript loading stale no_multi allow_busy", exclusive: true,
-      docs: "server 1.0.0 O(N)" }),
+      docs: "server 1.0.0 O(N)", loss: { effect: "The node stops, and the console cannot start it." } }),
   command("monitor", 1, "Shows the commands that this node runs for its Redis clients", monitor,
     { rights: CLUSTER, audit: AUDITED, flags: "admin noscript loading stale", exclusive: true, docs: "server 1.0.0" }),
   containerCommand("module", "The built-in commands that Redis has as modules",

@@ -26,9 +26,9 @@ export const TOKEN_COMMANDS: readonly CommandEntry[] = [
     subcommand("issue <user> <seconds> [GRANT <bucket> <prefix>* <rights> ...]", -4, "Make a token.", issue,
       { audit: ISSUE_AUDIT }),
     subcommand("revoke <token or id> | USER <user>", -3, "End a token, or all that a user has.", revokeAny,
-      { audit: REVOKE_AUDIT }),
+      { audit: REVOKE_AUDIT, loss: { of: ["user", 3], effect: "All its tokens end.", when: ({ count }) => count > 3 } }),
     subcommand("rotate [NOW]", -2, "Sign with a new key; NOW: tokens of older keys become invalid.", rotate,
-      { audit: AUDITED }),
+      { audit: AUDITED, loss: { effect: "All tokens end.", when: ({ count }) => count > 2 } }),
     subcommand("list", 2, "The ids of the keys, and what is revoked.", list),
   ]),
 ];

@@ -65,7 +65,8 @@ const ROLE_FORMS = [
   subcommand("add <name> GRANT <bucket> <prefix>* <rights> ...", -3, "Add a role.", role, { audit: ROLE_AUDIT }),
   subcommand("set <name> GRANT <bucket> <prefix>* <rights> ...", -3, "Replace the rights of a role.", role,
     { audit: ROLE_AUDIT }),
-  subcommand("del <name> [FORCE]", -3, "Remove a role.", role, { audit: AUDITED }),
+  subcommand("del <name> [FORCE]", -3, "Remove a role.", role,
+    { audit: AUDITED, loss: { of: ["role", 2], effect: "The role is removed with its grants." } }),
 ];
 
 // biome-ignore format: a table
@@ -77,7 +78,8 @@ export const USER_COMMANDS: readonly CommandEntry[] = [
     subcommand("rights [<name>]", -2, "All rights of a user, those of roles among them.", userRights, { rights: OWN_USER }),
     subcommand(`add <name> PASSWORD <password> ${USER_OPTIONS}`, -3, "Add a user.", withOptions(addUser), { audit: USER_AUDIT }),
     subcommand(`set <name> [PASSWORD <password>] ${USER_OPTIONS}`, -3, "Change a user.", withOptions(changeUser), { audit: USER_AUDIT }),
-    subcommand("del <name>", -3, "Remove a user.", onUser(removeUser), { audit: AUDITED }),
+    subcommand("del <name>", -3, "Remove a user.", onUser(removeUser),
+      { audit: AUDITED, loss: { of: ["user", 2], effect: "The user is removed, and its tokens end." } }),
     subcommand("unlock <name>", -3, "Forget failed logins.", onUser(unlockUser), { audit: AUDITED }),
     subcommand("password <old> <new> [KEEPOLD] [REVOKETOKENS]", -4, "Change your own password.", password,
       { audit: { hidesTarget: true } }),

@@ -32,6 +32,7 @@ type Found = ScanEntry & { readonly bucket: string };
 export const SWAP_COMMANDS: readonly CommandEntry[] = [
   command("swapdb <number> <number>", 3, "Exchanges the keys of two small databases", swapdb,
     { rights: { kind: "everywhere", rights: bucketRights("emptyBucket") | keyRights("rename") }, audit: AUDITED,
+      loss: { effect: "Each of the two buckets loses its keys to the other." },
       flags: "write fast @keyspace @dangerous", exclusive: true, docs: "server 4.0.0 O(N)" }),
 ];
 
