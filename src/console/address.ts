@@ -3,7 +3,17 @@ import { useEffect, useState } from "preact/hooks";
 import type { Session } from "./api.ts";
 import type { Live } from "./live.ts";
 
-type FindParameter = "where" | "orderBy" | "index" | "reverse" | "scan";
+type FindParameter =
+  | "search"
+  | "where"
+  | "orderBy"
+  | "index"
+  | "reverse"
+  | "scan"
+  | "rows"
+  | "page"
+  | "after"
+  | "before";
 type Parameter = "bucket" | "prefix" | "key" | "queue" | "state" | "shard" | "node" | FindParameter;
 
 export type Query = Readonly<Partial<Record<Parameter, string | undefined>>>;

@@ -46,17 +46,32 @@ export function bytesOf(text: string | undefined, base64: string | undefined): U
     : Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0));
 }
 
+export function coversBucket(grant: Grant, bucket: string): boolean {
+  const encoder = new TextEncoder();
+  return grant.bucket === bucket || globMatches(encoder.encode(grant.bucket), encoder.encode(bucket));
+}
+
 /**
  * Whether the user has a right on a key, by default on the whole bucket. A null `bucket` or `key` stands for at least
  * one. Pages offer only what the node will allow, because each refused request is a line of the audit log.
  */
 export function may(right: string, bucket: string | null, key: Uint8Array | null = new Uint8Array(0)): boolean {
-  const encoder = new TextEncoder();
   const allows = (grant: Grant): boolean =>
     grant.rights.includes(right) &&
     (key === null || bytesOf(grant.prefix, grant.prefixBase64).every((byte, i) => byte === key[i])) &&
-    (bucket === null || grant.bucket === bucket || globMatches(encoder.encode(grant.bucket), encoder.encode(bucket)));
+    (bucket === null || coversBucket(grant, bucket));
   return login.grants.some(allows) && (login.limits?.some(allows) ?? true);
+}
+
+/** The prefixes under which the user may list keys, in order. None begins with another. */
+export function readablePrefixes(bucket: string): readonly Uint8Array[] {
+  const named = [...login.grants, ...(login.limits ?? [])].map(({ prefix, prefixBase64 }) =>
+    bytesOf(prefix, prefixBase64),
+  );
+  const isLeast = (prefix: Uint8Array): boolean =>
+    may("read", bucket, prefix) && (prefix.length === 0 || !may("read", bucket, prefix.subarray(0, -1)));
+  const byText = new Map(named.filter(isLeast).map((prefix) => [String.fromCharCode(...prefix), prefix]));
+  return [...byText.keys()].sort().map((text) => byText.get(text)!);
 }
 
 interface Sent {

@@ -1,4 +1,4 @@
-/** Reads a typed line: completes the names of commands from the server's table, and finds those that remove buckets. */
+/** Completes the name of a typed command from the server's table. */
 
 export interface CommandHelp {
   /** One or two words, in capitals. */
@@ -14,29 +14,6 @@ export interface Completion {
   readonly named: CommandHelp | undefined;
   /** The line with as much of the name as all matches share; null if that adds nothing. */
   readonly longer: string | null;
-}
-
-const QUOTED = /"(?:\\.|[^"\\])*"|'(?:\\'|[^'])*'/g;
-const WORD = new RegExp(`(?:${QUOTED.source}|[^\\s"'])+`, "g");
-
-export interface Removal {
-  readonly action: "Empty" | "Drop";
-  /** Null for all buckets. */
-  readonly bucket: string | null;
-}
-
-/** Null unless the line empties or drops a bucket when it runs in the bucket `chosen`. */
-export function removalIn(line: string, chosen: string): Removal | null {
-  const unquoted = (text: string): string =>
-    text
-      .slice(1, -1)
-      .replace(text.startsWith('"') ? /\\(x[\da-fA-F]{2}|.)/g : /\\(')/g, (_, escaped: string) =>
-        escaped.length === 1 ? escaped : String.fromCharCode(Number(`0${escaped}`)),
-      );
-  const [first = "", second = "", third] = (line.match(WORD) ?? []).map((word) => word.replace(QUOTED, unquoted));
-  if (/^flushall$/i.test(first)) return { action: "Empty", bucket: null };
-  if (/^flushdb$/i.test(first)) return { action: "Empty", bucket: chosen };
-  return /^bucket drop$/i.test(`${first} ${second}`) && third !== undefined ? { action: "Drop", bucket: third } : null;
 }
 
 export function complete(commands: readonly CommandHelp[], line: string): Completion {

@@ -59,7 +59,7 @@ export function fieldColumns(
 }
 
 /** The text may be any value. */
-export function fieldsByName(text: string): FieldRow["fields"] {
+function fieldsByName(text: string): FieldRow["fields"] {
   const fields = text.length <= SPLIT_LENGTH_MAX && isJson(text) ? jsonFields(text) : [];
   return new Map(fields.map(({ name, json }) => [JSON.parse(`"${name}"`), compactJson(json)]));
 }

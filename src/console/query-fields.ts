@@ -1,32 +1,80 @@
-/** Explains a query that found nothing or was refused: misspelt fields, and the advice in the words of the page. */
+/** Finds misspelt fields in queries and indexes, and puts the node's advice into the words of the page. */
+import { isRecord } from "../core/given-options.ts";
 import { isJson } from "../core/text/exact-json.ts";
+import { parsePath } from "../core/text/json-path.ts";
+import { may } from "./api.ts";
+import { type Entry, find } from "./find-api.ts";
 
+export const RELEVANCE = "$relevance";
 const DEPTH_MAX = 8;
 const LISTED_FIELDS_MAX = 20;
-
-export interface Sample {
-  readonly values: readonly string[];
-  /** Whether the bucket has no other values. */
-  readonly isComplete: boolean;
-}
+const SAMPLED_VALUES = 100;
+/** The search for a field that the sample lacks may read all keys, so it has a limit. */
+const SEARCH_MS_MAX = 1_500;
 
 /** The fields that the conditions name. */
 export function fieldsNamedIn(where: unknown): readonly string[] {
   if (Array.isArray(where)) return where.flatMap(fieldsNamedIn);
-  return entriesOf(where).flatMap(([name, inner]) => (/^\$(and|or|not)$/.test(name) ? fieldsNamedIn(inner) : name));
+  return entriesOf(where).flatMap(([name, inner]) =>
+    /^\$(and|or|not)$/.test(name) ? fieldsNamedIn(inner) : name === "$search" ? [] : name,
+  );
 }
 
-/** Names the first of the fields that no value of the sample has. Null if there is none. */
-export function unknownFieldText(fields: readonly string[], { values, isComplete }: Sample): string | null {
-  const known = new Set(values.filter(isJson).flatMap((value) => pathsIn(JSON.parse(value), DEPTH_MAX)));
-  // Only plain paths are judged. An array is entered without regard to the position.
-  const unknown = fields
-    .map((field) => field.replace(/^\$\./, "").replace(/\[(-?\d+|\*)\]/g, ""))
-    .find((path) => /^[^$*[]+$/.test(path) && !known.has(path));
-  if (unknown === undefined || known.size === 0) return null;
-  const listed = [...known].slice(0, LISTED_FIELDS_MAX).join(", ") + (known.size > LISTED_FIELDS_MAX ? ", …" : "");
-  const subject = isComplete ? "No value of this bucket" : `None of the first ${values.length} values`;
-  return `${subject} has the field “${unknown}”. Check its spelling. The values have these fields: ${listed}`;
+/** The paths in the fields of a new index, which are a list or an object. The node judges their form. */
+export function indexedPaths(fields: unknown): readonly string[] {
+  return entriesOf(fields).flatMap(([key, field]) => {
+    const { name = Array.isArray(fields) ? null : key, path = name } = isRecord(field) ? field : {};
+    return typeof path === "string" ? path : [];
+  });
+}
+
+interface UnknownField {
+  readonly text: string;
+  /** Whether all values were read. */
+  readonly isCertain: boolean;
+}
+
+/** The first of the fields that no value seems to have, or null. `seen` are values that are at hand. */
+export async function unknownField(
+  bucket: string,
+  fields: readonly string[],
+  seen: readonly Entry[],
+): Promise<UnknownField | null> {
+  const known = new Set(pathsOf(seen));
+  const lacking = (): string[] => fields.filter((field) => field !== RELEVANCE && !known.has(namesOf(field)));
+  if (lacking().length === 0 || !may("read", bucket, null)) return null;
+  // Without a sample, the answer to the user's own request stands.
+  const sample = await find(bucket, "{}", { limit: SAMPLED_VALUES }).catch(() => null);
+  for (const path of pathsOf(sample?.entries ?? [])) known.add(path);
+  if (sample === null || known.size === 0) return null;
+  for (const field of lacking()) {
+    const exists = await existsIn(bucket, field);
+    if (exists) continue;
+    const subject = exists === false ? "No value of this bucket" : `None of the first ${sample.entries.length} values`;
+    const listed = [...known].slice(0, LISTED_FIELDS_MAX).join(", ") + (known.size > LISTED_FIELDS_MAX ? ", …" : "");
+    const hint = /^\$?rel/i.test(field) ? ` To rank a search, write ${RELEVANCE}.` : "";
+    const text = `${subject} has the field “${field}”. Check its spelling.${hint} The values have these fields: ${listed}`;
+    return { text, isCertain: exists === false };
+  }
+  return null;
+}
+
+/** Null if the node cannot tell in time. */
+async function existsIn(bucket: string, field: string): Promise<boolean | null> {
+  const where = JSON.stringify({ [field]: { exists: true } });
+  const found = await find(bucket, where, { scan: true, keysOnly: true, limit: 1 }, SEARCH_MS_MAX).catch(() => null);
+  if (found === null) return null;
+  return found.entries.length > 0 || (found.cursor === null ? false : null);
+}
+
+/** A path as `pathsOf` gives it: arrays are entered without regard to the position. */
+function namesOf(field: string): string {
+  const steps = parsePath(field.replace(/\[\*\]|\.\*(?=$|[.[])/g, "")) ?? [field];
+  return steps.filter((step) => typeof step === "string").join(".");
+}
+
+function pathsOf(entries: readonly Entry[]): readonly string[] {
+  return entries.flatMap(({ value = "" }) => (isJson(value) ? pathsIn(JSON.parse(value), DEPTH_MAX) : []));
 }
 
 function pathsIn(value: unknown, depth: number): readonly string[] {
@@ -44,11 +92,19 @@ function entriesOf(value: unknown): readonly [string, unknown][] {
 
 /** The node's advice names calls and options of the TypeScript client. This names the controls of the page instead. */
 export function inWordsOfPage(message: string): string {
+  const asJson = (fields: string): string =>
+    fields.replace(/"(?:[^"\\]|\\.)*"|([a-z]\w*):/gi, (text, name) => (name === undefined ? text : `"${name}":`));
   return message
-    .replace(/Create an index, as with indexes\.create\("\w*", \{ fields: (.*) \}\)/, (_, fields: string) => {
-      const json = fields.replace(/([{,] )([a-z]\w*): /gi, '$1"$2": ');
-      return `Under “New index”, create one with the fields ${json}`;
-    })
-    .replace("name it in the option index", "choose it under “Use index”")
+    .replace(
+      /Create an index, as with indexes\.create\("\w*", \{ fields: (.*) \}\)|Name or create one, such as \{ fields: (.*) \}/,
+      (_, fields, example) =>
+        `Under “New index”, create one${example ? ", for example" : ""} with the fields ${asJson(fields ?? example)}`,
+    )
+    .replace(/name (it|one) in the option index/, "choose $1 under “Use index”")
     .replace("With the option scan", "With “Read all keys if no index fits”");
+}
+
+/** The JSON of the fields that a text of `inWordsOfPage` advises. */
+export function advisedFields(text: string): string | undefined {
+  return /“New index”.*? with the fields (\{.*\})/.exec(text)?.[1];
 }

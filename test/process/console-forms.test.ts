@@ -3,67 +3,22 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import type { Browser } from "playwright-core";
 import { createAuthority } from "../../src/cli/security/certificate-authority.ts";
-import { open } from "../../src/embedded.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { CHROMIUM, launchBrowser } from "../console/browser.ts";
+import { openTab, row, startNode } from "../console/served-console.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 const ROOT = join(import.meta.dir, "../..");
-const PASSWORD = "correct-horse";
 const MARKUP = "<img src=x onerror=alert(1)>";
 const READ_SHOP = { bucket: "shop", rights: ["read"] };
 
 let browser: Browser;
 
-const row = (text: string): string => `tr:has(td:first-child :text-is("${text}"))`;
-
-/** A node with the bucket `shop`, and a page. With `users`, there is also `root`, and the page has to log in. */
-async function start({ users = null, tls = {} } = {}) {
-  const database = await open({ path: ":memory:", logLevel: "silent" });
-  const { http, client } = await database.serve({ client: "127.0.0.1:0", http: "127.0.0.1:0", ...tls });
-  const origin = `${"tlsHttp" in tls ? "https" : "http"}://${http}`;
-  const ca = "tlsHttp" in tls ? await Bun.file(tls.tlsAuthority).text() : undefined;
-  const headers = { "content-type": "application/json" };
-  const rest = async (method: string, path: string, body?: object) => {
-    const response = await fetch(`${origin}/v1/${path}`, { method, headers, body: JSON.stringify(body), tls: { ca } });
-    expect(response.status).toBeLessThan(300);
-    return JSON.parse((await response.text()) || "null");
-  };
-  await rest("POST", "buckets", { name: "shop" });
-  for (const user of users === null ? [] : [{ name: "root", roles: ["admin", "cluster"] }, ...users]) {
-    await rest("POST", "users", { password: PASSWORD, ...user });
-    headers.authorization = `Basic ${btoa(`root:${PASSWORD}`)}`;
-  }
-  const page = await browser.newPage({ viewport: { width: 1440, height: 900 }, ignoreHTTPSErrors: true });
-  const dialog = page.locator("dialog");
-  const sees = (text: string | RegExp, within = "main") => page.locator(within).getByText(text).first().waitFor();
-  return {
-    database,
-    client,
-    page,
-    dialog,
-    rest,
-    sees,
-    click: (name: string, within = "body") => page.locator(within).getByRole("button", { name, exact: true }).click(),
-    buttons: (within = "main") => page.locator(within).getByRole("button").allTextContents(),
-    async visit(address: string, user?: string): Promise<void> {
-      await page.goto(`${origin}/console/#/${address}`);
-      if (user === undefined) return;
-      await page.getByLabel("User").fill(user);
-      await page.getByLabel("Password").fill(PASSWORD);
-      await page.keyboard.press("Enter");
-    },
-    /** Fills the open dialog and submits it. */
-    async submit(fields: Record<string, string> = {}, refusal?: RegExp): Promise<void> {
-      for (const [label, text] of Object.entries(fields)) await dialog.getByLabel(label, { exact: true }).fill(text);
-      await dialog.locator("[type=submit]").click();
-      await (refusal === undefined ? dialog.waitFor({ state: "detached" }) : sees(refusal, "dialog"));
-    },
-    async [Symbol.asyncDispose]() {
-      await page.close();
-      await database.close();
-    },
-  };
+/** With `users`, the page has to log in. */
+async function start(options = {}) {
+  const node = await startNode(options);
+  const tab = await openTab(browser, node.origin);
+  return { ...node, ...tab, [Symbol.asyncDispose]: () => tab.page.close().then(() => node.database.close()) };
 }
 
 async function tlsIn(directory: string) {

@@ -13,16 +13,17 @@ import { UNCONFIRMED_RISK } from "../../core/reports/quorum-report.ts";
 import { showBytes, showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { link, type PageProps } from "../address.ts";
-import { type Bucket, bucketPath, get, isSpareBucket, listBuckets, may, send } from "../api.ts";
+import { type Bucket, bucketPath, get, isSpareBucket, listBuckets, may, readablePrefixes, send } from "../api.ts";
+import { hasKeys } from "../key-api.ts";
 import {
   Button,
   Choice,
   confirmedBy,
   DialogButton,
   Field,
-  millisecondsOf,
+  FieldError,
+  lacksUnit,
   newNameIn,
-  numberOf,
   textOf,
 } from "../parts/forms.tsx";
 import { Badge, Card, NameLink, whenLoaded } from "../parts/layout.tsx";
@@ -34,6 +35,8 @@ import { MoveButton, MovesCard, useGrowth } from "./moves.tsx";
 type Shown = Readonly<Record<string, unknown>>;
 
 const BYTE_UNITS = { GiB: 1024 ** 3, MiB: 1024 ** 2, KiB: 1024 };
+/** For input only. The node takes no decimal units, because Redis means binary ones by the same letters. */
+const TYPED_BYTE_UNITS = { B: 1, kB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12, TiB: 1024 ** 4, ...BYTE_UNITS };
 const TIME_UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 const KINDS: Readonly<Record<string, string>> = {
   raft: "Writes have one order, and need a majority of the replicas.",
@@ -48,6 +51,8 @@ export function BucketsPage({ live: { figures } }: PageProps): VNode {
   const reload = (): void => setRevision((count) => count + 1);
   const buckets = useLoaded("buckets", listBuckets, { revision });
   const growth = useGrowth(revision, buckets.reload);
+  const used = useLoaded("used", usedSpareBuckets, { revision }).data ?? [];
+  const isShown = (name: string): boolean => !isSpareBucket(name) || used.includes(name) || Boolean(keysOf(name));
   const [showsSpare, setShowsSpare] = useState(false);
   const create = (form: FormData): Promise<void> =>
     send("POST", "buckets", { name: newNameIn(form), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
@@ -79,7 +84,7 @@ export function BucketsPage({ live: { figures } }: PageProps): VNode {
           <Table
             label="Buckets"
             columns={columns}
-            rows={all.filter(({ name }) => showsSpare || !isSpareBucket(name))}
+            rows={all.filter(({ name }) => showsSpare || isShown(name))}
             idOf={({ name }) => name}
             empty="No buckets."
           />
@@ -87,6 +92,16 @@ export function BucketsPage({ live: { figures } }: PageProps): VNode {
       </Card>
     </>
   );
+}
+
+/** The estimates lag behind, so the page also looks for a key in each bucket that the user may read. */
+async function usedSpareBuckets(): Promise<readonly string[]> {
+  const used: string[] = [];
+  for (const { name } of await listBuckets()) {
+    const [prefix] = isSpareBucket(name) ? readablePrefixes(name) : [];
+    if (prefix !== undefined && (await hasKeys(name, prefix).catch(() => true))) used.push(name);
+  }
+  return used;
 }
 
 function contentLink(bucket: Bucket): string {
@@ -230,10 +245,24 @@ function changesIn(form: FormData, rows: readonly BucketSetting[], before: Shown
   const edited = rows.filter(
     ({ name, type }) => form.has(name) && textOf(form, name).trim() !== typed(type, before[name]),
   );
-  const entered = ({ name, type }: BucketSetting): unknown => {
-    if (type.form === "text") return textOf(form, name).trim() || type.show(type.unset);
-    if (type.form === "duration") return millisecondsOf(form, name);
-    return numberOf(form, name, (text) => type.parse(text) as number | null, type.syntax);
-  };
-  return Object.fromEntries(edited.map((row) => [row.name, entered(row)]));
+  return Object.fromEntries(edited.map((row) => [row.name, entered(row, textOf(form, row.name).trim())]));
+}
+
+/** The value of a setting as REST takes it. Undefined leaves the choice to the node. */
+function entered({ name, type, isChangeable }: BucketSetting, text: string): unknown {
+  // Some placeholders, such as "none" for a limit, only describe the unset value.
+  if (text === "" || (text === type.unsetText && type.parse(text) !== type.unset))
+    return isChangeable ? type.show(type.unset) : undefined;
+  const value = type.parse(type.form === "size" ? inBytes(text) : text);
+  if (value === null || (type.form === "duration" && lacksUnit(text)))
+    throw new FieldError(name, `“${text}” is not ${type.syntax}.`);
+  return type.show(value);
+}
+
+/** Other text than a number with a unit stays as it is. */
+function inBytes(size: string): string {
+  const [, number, unit] = /^(\d+(?:\.\d+)?) *([a-z]+)$/.exec(size.toLowerCase()) ?? [];
+  const [, factor] = Object.entries(TYPED_BYTE_UNITS).find(([known]) => known.toLowerCase() === unit) ?? [];
+  // Rounding must not turn a small limit into 0, which is none.
+  return factor === undefined ? size : String(Math.round(Number(number) * factor) || Math.ceil(Number(number)));
 }

@@ -3,13 +3,13 @@
  * may hold passwords, so they stay in the memory of the page, until the user logs out.
  */
 import type { VNode } from "preact";
-import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { formatReply } from "../../cli/prompt/reply-text.ts";
 import { ReplyReader } from "../../cli/resp/reply-reader.ts";
 import { visibleLines, visibleText } from "../../core/text/visible-text.ts";
 import { chosenBucket, go, type PageProps } from "../address.ts";
-import { get, listBuckets, send } from "../api.ts";
-import { type CommandHelp, complete, type Removal, removalIn } from "../completion.ts";
+import { get, listBuckets, send, textOfAnswer } from "../api.ts";
+import { type CommandHelp, complete } from "../completion.ts";
 import { BucketChoice } from "../parts/bucket-choice.tsx";
 import { Button, confirmedBy, Dialog } from "../parts/forms.tsx";
 import { whenLoaded } from "../parts/layout.tsx";
@@ -28,45 +28,62 @@ interface Entry {
   readonly isError: boolean;
 }
 
+/** The node asks it in place of running a destructive command. The user answers by typing `name`. */
+type Question = Readonly<Record<"command" | "kind" | "name" | "effect", string>>;
+type Typed = Pick<Entry, "bucket" | "line">;
+type Outcome = Pick<Entry, "reply" | "isError"> & { readonly selected: string };
+
+const emptyTranscript = () => ({
+  entries: [] as readonly Entry[],
+  lines: [] as readonly string[],
+  /** The command that waits for a confirmation. */
+  asked: null as (Typed & Question) | null,
+  nextId: 0,
+  redraw: (): void => undefined,
+});
+
 /** It outlives the page, so that a visit to another one loses nothing. */
-const kept = { entries: [] as readonly Entry[], lines: [] as readonly string[], nextId: 0 };
+let kept = emptyTranscript();
 
 export function forgetCommands(): void {
-  Object.assign(kept, { entries: [], lines: [] });
+  kept = emptyTranscript();
+}
+
+/** Resolves to the bucket that is selected afterwards. */
+async function runInTranscript(typed: Typed, asks: boolean): Promise<string> {
+  // A reply that arrives after a logout must not reach the transcript of the next user.
+  const transcript = kept;
+  const outcome = await outcomeOf(typed, asks);
+  if ("effect" in outcome) transcript.asked = { ...typed, ...outcome };
+  else
+    transcript.entries = [...transcript.entries, { id: transcript.nextId++, ...typed, ...outcome }].slice(-ENTRIES_MAX);
+  transcript.redraw();
+  return "effect" in outcome ? typed.bucket : outcome.selected;
 }
 
 export function CommandLinePage({ query }: PageProps): VNode {
-  const [entries, setEntries] = useState(kept.entries);
-  const [asked, setAsked] = useState<Pick<ConfirmationProps, "removal" | "run"> | null>(null);
+  const [, setRevision] = useState(0);
+  kept.redraw = () => setRevision((count) => count + 1);
+  const change = (changes: Partial<typeof kept>): void => Object.assign(kept, changes).redraw();
+  const { entries, asked } = kept;
   const commands = useLoaded("commands", () => get<{ commands: CommandHelp[] }>(PATH));
   const buckets = useLoaded("buckets", listBuckets, { revision: entries.at(-1)?.id ?? -1 });
   const names = buckets.data?.map(({ name }) => name) ?? [];
   const bucket = chosenBucket(query, names) ?? names[0] ?? "0";
   const log = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => log.current?.scrollTo(0, log.current.scrollHeight), [entries, commands.data, buckets.data]);
-  const show = (shown: readonly Entry[]): void => {
-    kept.entries = shown.slice(-ENTRIES_MAX);
-    setEntries(kept.entries);
-  };
-  const run = async (line: string): Promise<void> => {
-    const { selected, ...outcome } = await outcomeOf(bucket, line);
-    // The user has left the page or logged out.
-    if (log.current === null) return;
-    show([...kept.entries, { id: kept.nextId++, bucket, line, ...outcome }]);
-    // With the bucket in the address, the next command does not run in another one if this one is dropped.
-    if (selected !== query.bucket) go("commands", { bucket: selected });
-  };
   const enter = async (line: string): Promise<void> => {
-    const removal = removalIn(line, bucket);
-    if (removal === null) await run(line);
-    else setAsked({ removal, run: () => run(line) });
+    const selected = await runInTranscript({ bucket, line }, true);
+    // With the bucket in the address, the next command does not run in another one if this one is dropped. Without a
+    // log, the user has left the page.
+    if (log.current !== null && selected !== query.bucket) go("commands", { bucket: selected });
   };
   // Without the buckets, a command could run in another one than the user expects.
   return whenLoaded(buckets.data === undefined ? { ...buckets, data: undefined } : commands, ({ commands: all }) => (
     <>
       <div class="toolbar">
         <BucketChoice page="commands" bucket={bucket} names={names} />
-        <Button onClick={() => show([])}>Clear</Button>
+        <Button onClick={() => change({ entries: [] })}>Clear</Button>
       </div>
       <div class="card">
         {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard has to reach what scrolls */}
@@ -82,41 +99,26 @@ export function CommandLinePage({ query }: PageProps): VNode {
         </div>
         <Prompt commands={all} run={enter} />
       </div>
-      {asked && <Confirmation {...asked} onClose={() => setAsked(null)} />}
+      {asked && <Confirmation {...asked} onClose={() => change({ asked: null })} />}
     </>
   ));
 }
 
-interface ConfirmationProps {
-  readonly removal: Removal;
-  readonly run: () => Promise<void>;
-  readonly onClose: () => void;
+function Confirmation(props: Typed & Question & { readonly onClose: () => void }): VNode {
+  const { bucket, line, command, kind, effect, onClose } = props;
+  // Leaving the page ends the question, because its command may be running already.
+  useEffect(() => onClose, []);
+  const name = visibleText(props.name);
+  const title = `Run ${command}${kind === "command" ? "" : ` on the ${kind} ${name}`}?`;
+  const field = { label: `Name of the ${kind}`, hint: `${effect} To confirm, type ${name}.` };
+  const form = confirmedBy(name, field, () => runInTranscript({ bucket, line }, false));
+  return <Dialog label="Confirm" title={title} onClose={onClose} {...form} />;
 }
 
-function Confirmation({ removal: { action, bucket }, run, onClose }: ConfirmationProps): VNode {
-  const name = bucket === null ? null : visibleText(bucket);
-  const hint = "This cannot be undone.";
-  const form =
-    name === null
-      ? confirmedBy(
-          "FLUSHALL",
-          {
-            label: "Name of the command",
-            hint: `Type FLUSHALL. The keys of all buckets except ledgers are removed. ${hint}`,
-          },
-          run,
-        )
-      : confirmedBy(name, { hint: `All its keys are removed. ${hint}` }, run);
-  const title = `${action} ${name === null ? "all buckets" : `the bucket ${name}`}?`;
-  return <Dialog label={action} title={title} onClose={onClose} {...form} />;
-}
-
-async function outcomeOf(
-  bucket: string,
-  line: string,
-): Promise<Pick<Entry, "reply" | "isError"> & { selected: string }> {
+async function outcomeOf({ bucket, line }: Typed, asks: boolean): Promise<Outcome | Question> {
   try {
-    const { headers, bytes } = await send("POST", PATH, { bucket, line });
+    const { headers, bytes } = await send("POST", PATH, { bucket, line, asks });
+    if (headers.get("content-type")?.includes("json")) return JSON.parse(textOfAnswer({ headers, bytes }));
     const outcome = { reply: "", isError: false, selected: bucket };
     new ReplyReader().push(bytes, (reply) => {
       outcome.reply = formatReply(reply);

@@ -7,18 +7,30 @@ import { showCount, UNKNOWN } from "../../core/text/quantities.ts";
 import { showKey } from "../../core/text/shown-bytes.ts";
 import { visibleJson, visibleText } from "../../core/text/visible-text.ts";
 import { chosenBucket, go, link, type PageProps } from "../address.ts";
-import { ApiError, bucketPath, bytesOf, get, listBuckets, may, request, send, textOfAnswer } from "../api.ts";
-import { fieldColumns, type FieldRow, fieldsByName } from "../json-fields.ts";
+import { ApiError, bucketPath, bytesOf, get, listBuckets, may, send } from "../api.ts";
+import { type Entry, find, type Found } from "../find-api.ts";
+import { fieldColumns, type FieldRow } from "../json-fields.ts";
 import { POLL_MS } from "../live.ts";
 import { BucketChoice } from "../parts/bucket-choice.tsx";
-import { Button, Check, Choice, DialogButton, Field, Form, newNameIn, textOf } from "../parts/forms.tsx";
-import { Badge, Bar, BoldName, Card, Name, whenLoaded } from "../parts/layout.tsx";
+import {
+  Button,
+  Check,
+  Choice,
+  DialogButton,
+  doubt,
+  Field,
+  FieldError,
+  Form,
+  newNameIn,
+  textOf,
+} from "../parts/forms.tsx";
+import { Badge, Bar, BoldName, Card, Failure, Name, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
-import { fieldsNamedIn, inWordsOfPage, unknownFieldText } from "../query-fields.ts";
+import { advisedFields, fieldsNamedIn, indexedPaths, inWordsOfPage, RELEVANCE, unknownField } from "../query-fields.ts";
 import { type Loaded, useLoaded } from "../use-loaded.ts";
 
-const PAGE_ENTRIES = 25;
-const SAMPLED_VALUES = 100;
+/** The first is the default. */
+const ROW_COUNTS = ["25", "50", "100", "250"];
 const SHOWN_LENGTH_MAX = 300;
 /** In rem. A letter takes about half of one. */
 const COLUMN_WIDTH_MIN = 4;
@@ -38,21 +50,13 @@ interface Index {
   readonly name: string;
   readonly fields: readonly IndexField[];
   readonly unique: boolean;
+  readonly on?: "hash";
   readonly state: keyof typeof TONES;
   readonly keysRead: number;
   readonly shardsReady: number;
   readonly shardCount: number;
   readonly error: string | null;
   readonly warning?: string;
-}
-
-type Entry = Readonly<Partial<Record<"key" | "keyBase64" | "value", string>>>;
-
-interface Found {
-  readonly entries: readonly Entry[];
-  readonly cursor: string | null;
-  readonly previous: string | null;
-  readonly index: string | null;
 }
 
 interface Query {
@@ -85,34 +89,67 @@ interface QueryProps {
 }
 
 function BucketFind({ bucket, address }: QueryProps): VNode {
-  const path = `${bucketPath(bucket)}/indexes`;
-  const loaded = useLoaded(bucket, () => get<{ indexes: Index[] }>(path), { everyMs: POLL_MS });
+  const loaded = useLoaded(bucket, () => get<{ indexes: Index[] }>(`${bucketPath(bucket)}/indexes`), {
+    everyMs: POLL_MS,
+  });
   return (
     <>
-      <IndexList path={path} loaded={loaded} mayChange={may("admin", bucket)} />
-      <QueryBox bucket={bucket} address={address} indexes={loaded.data?.indexes ?? []} />
+      <IndexList bucket={bucket} loaded={loaded} />
+      <QueryBox bucket={bucket} address={address} indexes={loaded.data?.indexes ?? (loaded.error && [])} />
     </>
   );
 }
 
-function IndexList(props: {
-  readonly path: string;
-  readonly loaded: Loaded<{ indexes: Index[] }>;
-  readonly mayChange: boolean;
-}): VNode {
-  const { path, loaded, mayChange } = props;
-  const pathOf = (name: string): string => `${path}/${encodeURIComponent(name)}`;
+function indexPath(bucket: string, name: string): string {
+  return `${bucketPath(bucket)}/indexes/${encodeURIComponent(name)}`;
+}
+
+interface NewIndexProps {
+  readonly bucket: string;
+  readonly label: string;
+  /** The JSON with which the form opens. */
+  readonly fields?: string;
+  readonly onCreate?: () => void;
+}
+
+function NewIndex({ bucket, label, fields = "", onCreate }: NewIndexProps): VNode {
   const create = async (form: FormData): Promise<void> => {
-    const fields = JSON.parse(jsonIn(form, "fields"));
-    await send("PUT", pathOf(newNameIn(form)), { fields, unique: form.has("unique") });
-    loaded.reload();
+    const given = JSON.parse(jsonIn(form, "fields"));
+    const unknown = await unknownField(bucket, indexedPaths(given), []);
+    if (unknown !== null) doubt(form, unknown.text);
+    await send("PUT", indexPath(bucket, newNameIn(form)), { fields: given, unique: form.has("unique") });
+    onCreate?.();
   };
+  return (
+    <DialogButton label={label} title="New index" action="Create" tone="primary" submit={create}>
+      <Field label="Name" name="name" required />
+      <Field
+        label="Fields"
+        name="fields"
+        defaultValue={fields}
+        placeholder='{"country": "string", "population": "number"}'
+        hint='For a search box, use the type "searchable", or {"type": "searchable", "weight": 3}.'
+        required
+      />
+      <Check name="unique" value="Unique" isOn={false} />
+    </DialogButton>
+  );
+}
+
+function IndexList({
+  bucket,
+  loaded,
+}: {
+  readonly bucket: string;
+  readonly loaded: Loaded<{ indexes: Index[] }>;
+}): VNode {
+  const mayChange = may("admin", bucket);
   const drop = (name: string): VNode => (
     <DialogButton
       label="Drop"
       title="Drop the index"
       tone="danger"
-      submit={() => send("DELETE", pathOf(name)).then(loaded.reload)}
+      submit={() => send("DELETE", indexPath(bucket, name)).then(loaded.reload)}
     >
       <p>
         Queries that need <BoldName text={name} /> will fail. The values stay.
@@ -126,21 +163,8 @@ function IndexList(props: {
     ["Build", 16, progressOf, "wrap"],
     ...(mayChange ? [["Actions", 5, ({ name }: Index) => drop(name), "actions"] as const] : []),
   ];
-  const button = (
-    <DialogButton label="New index" action="Create" tone="primary" submit={create}>
-      <Field label="Name" name="name" required />
-      <Field
-        label="Fields"
-        name="fields"
-        placeholder='{"country": "string", "population": "number"}'
-        hint='For a search box, use the type "searchable", or {"type": "searchable", "weight": 3}.'
-        required
-      />
-      <Check name="unique" value="Unique" isOn={false} />
-    </DialogButton>
-  );
   return (
-    <Card title="Indexes" aside={mayChange && button}>
+    <Card title="Indexes" aside={mayChange && <NewIndex bucket={bucket} label="New index" onCreate={loaded.reload} />}>
       {whenLoaded(loaded, ({ indexes }) => (
         <Table
           label="Indexes"
@@ -179,14 +203,19 @@ function jsonIn(form: FormData, name: string): string {
   try {
     JSON.parse(text);
   } catch (cause) {
-    throw new Error(`This is not JSON: ${(cause as Error).message}`);
+    throw new FieldError(name, `This is not JSON: ${(cause as Error).message}`);
   }
   return text;
 }
 
-function QueryBox({ bucket, address, indexes }: QueryProps & { readonly indexes: readonly Index[] }): VNode {
-  const { where, orderBy, index, reverse, scan } = address;
-  const shown = link("find", address);
+/** `indexes` is undefined while they are loaded. */
+function QueryBox({
+  bucket,
+  address,
+  indexes,
+}: QueryProps & { readonly indexes: readonly Index[] | undefined }): VNode {
+  const { search, where, orderBy, index, reverse, scan, rows } = address;
+  const shown = link("find", { bucket, search, where, orderBy, index, reverse, scan });
   const [run, setRun] = useState(0);
   // The fields are filled anew for an address that did not come from them. Otherwise they keep the focus.
   const { current: fields } = useRef({ shown, submitted: "", revision: 0 });
@@ -195,15 +224,16 @@ function QueryBox({ bucket, address, indexes }: QueryProps & { readonly indexes:
   const submit = async (form: FormData): Promise<void> => {
     const next = {
       bucket,
+      search: textOf(form, "search").trim() || undefined,
       where: jsonIn(form, "where"),
       orderBy: textOf(form, "orderBy").trim() || undefined,
       index: textOf(form, "index") || undefined,
       reverse: form.has("reverse") ? "1" : undefined,
       scan: form.has("scan") ? "1" : undefined,
     };
-    if (link("find", next) === shown) return setRun(run + 1);
+    if (link("find", { ...next, rows }) === link("find", address)) return setRun(run + 1);
     fields.submitted = link("find", next);
-    go("find", next);
+    go("find", { ...next, rows });
   };
   const checks = (
     <>
@@ -211,104 +241,106 @@ function QueryBox({ bucket, address, indexes }: QueryProps & { readonly indexes:
       <Check name="scan" value="Read all keys if no index fits" isOn={scan === "1"} />
     </>
   );
-  const query = where && { where, scan: scan === "1", index, order: { orderBy, reverse: reverse === "1" } };
   return (
     <>
       <Card title="Query">
         <Form key={fields.revision} action="Find" submit={submit} other={checks}>
-          <Field
-            label="Where"
-            name="where"
-            defaultValue={where ?? ""}
-            placeholder='{"country": "AT", "population": {"gte": 50000}}'
-          />
-          <Field label="Order by" name="orderBy" defaultValue={orderBy ?? ""} placeholder="a field, or $relevance" />
-          <Choice
-            label="Use index"
-            name="index"
-            value={index ?? ANY_INDEX}
-            options={[...new Set([ANY_INDEX, ...indexes.map(({ name }) => name), index ?? ANY_INDEX])]}
-            emptyText="the one that fits best"
-          />
+          <div class="query">
+            <Field label="Search" name="search" defaultValue={search ?? ""} placeholder="words in searchable fields" />
+            <Field
+              label="Where"
+              name="where"
+              defaultValue={where ?? ""}
+              placeholder='{"country": "AT", "population": {"gte": 50000}}'
+            />
+            <Field label="Order by" name="orderBy" defaultValue={orderBy ?? ""} placeholder="a field, or $relevance" />
+            <Choice
+              label="Use index"
+              name="index"
+              value={index ?? ANY_INDEX}
+              options={[...new Set([ANY_INDEX, ...(indexes ?? []).map(({ name }) => name), index ?? ANY_INDEX])]}
+              emptyText="the one that fits best"
+            />
+          </div>
         </Form>
       </Card>
-      {query && <Results key={`${run} ${shown}`} bucket={bucket} query={query} indexes={indexes} />}
+      {(where ?? search) && indexes && <Results key={`${run} ${shown}`} {...{ bucket, address, indexes }} />}
     </>
   );
 }
 
-async function find(bucket: string, where: string, options: object): Promise<Found> {
-  const body = `{"where":${where},${JSON.stringify(options).slice(1)}`;
-  const headers = { "content-type": "application/json" };
-  return JSON.parse(textOfAnswer(await request("POST", `${bucketPath(bucket)}/find`, { body, headers })));
-}
-
-interface ResultsProps {
-  readonly bucket: string;
-  readonly query: Query;
-  readonly indexes: readonly Index[];
-}
-
-/** Where a page lies. The first page has neither cursor. */
-interface Place {
-  readonly after?: string;
-  readonly before?: string;
-}
-
-/** A query that finds nothing, or has no index, fails with the name of a field that the values seem to lack. */
-async function loadPage({ bucket, query, indexes }: ResultsProps, place: Place): Promise<Found> {
-  const { where, scan, index, order } = query;
-  const explain = async (otherwise: string): Promise<void> => {
-    // An index may have a name of its own for a field.
-    const aliases = indexes.flatMap(({ fields }) =>
-      fields.flatMap(({ name, path }) => (path === `$.${name}` ? [] : name)),
-    );
-    const named = [...fieldsNamedIn(JSON.parse(where)), ...(order.orderBy === undefined ? [] : [order.orderBy])];
-    if (named.length === 0) return;
-    // Without a sample, the answer to the query stands.
-    const sample = await find(bucket, "{}", { limit: SAMPLED_VALUES }).catch(() => null);
-    if (sample === null) return;
-    const isComplete = sample.cursor === null;
-    const values = sample.entries.map(({ value = "" }) => value);
-    const text = unknownFieldText(
-      named.filter((name) => !aliases.includes(name)),
-      { values, isComplete },
-    );
-    if (text !== null) throw new Error(isComplete ? text : `${text}\nIf it is right: ${otherwise}`);
+/** A search is ranked, unless the user has chosen another order. */
+function queryIn({ search, where = "{}", orderBy, index, reverse, scan }: QueryProps["address"]): Query {
+  return {
+    where: search ? `{"$search":${JSON.stringify(search)},"$and":[${where}]}` : where,
+    scan: scan === "1",
+    index,
+    order: { orderBy: orderBy ?? (search ? RELEVANCE : undefined), reverse: reverse === "1" },
   };
-  const found = await find(bucket, where, { scan, index, ...order, limit: PAGE_ENTRIES, ...place }).catch(
+}
+
+type ResultsProps = QueryProps & { readonly indexes: readonly Index[] };
+
+/** `warning` names a field that the values seem to lack. A query without an index fails with that text first. */
+async function loadPage({ bucket, address, indexes }: ResultsProps): Promise<Found & { warning: string | undefined }> {
+  const { where, scan, index, order } = queryIn(address);
+  const { rows = ROW_COUNTS[0], after, before } = address;
+  const chosen = indexes.filter(({ name }) => name === index);
+  const unknownAmong = async (aliasing: readonly Index[], entries: readonly Entry[]) => {
+    // Only JSON values are sampled.
+    if (chosen[0]?.on === "hash") return null;
+    const fields = aliasing.flatMap((one) => one.fields);
+    const named = [...fieldsNamedIn(JSON.parse(where)), order.orderBy ?? []].flat();
+    const paths = named.map((name) => fields.find((field) => field.name === name)?.path ?? name);
+    return await unknownField(bucket, paths, entries);
+  };
+  const found = await find(bucket, where, { scan, index, ...order, limit: Number(rows), after, before }).catch(
     async (cause) => {
       if (!(cause instanceof ApiError) || cause.status !== 404) throw cause;
-      await explain(inWordsOfPage(cause.message));
-      throw new Error(inWordsOfPage(cause.message));
+      // If another index has the name as an alias, the node's message says so.
+      const unknown = await unknownAmong([...chosen, ...indexes], []);
+      const advice = inWordsOfPage(cause.message);
+      if (unknown === null) throw new Error(advice);
+      throw new Error(unknown.isCertain ? unknown.text : `${unknown.text}\nIf it is right: ${advice}`);
     },
   );
-  if ((place.after ?? place.before) === undefined && found.entries.length === 0 && found.cursor === null)
-    await explain("no value matches.");
-  return found;
+  return { ...found, warning: (await unknownAmong(chosen, found.entries))?.text };
 }
 
 function Results(props: ResultsProps): VNode {
-  const { bucket, query } = props;
-  const [{ number, place }, turnTo] = useState<{ number: number; place: Place }>({ number: 1, place: {} });
-  const page = useLoaded(JSON.stringify(place), () => loadPage(props, place));
+  const { bucket, address, indexes } = props;
+  const { page: number, after, before, ...first } = address;
+  // A query that has lacked an index runs again when one is ready.
+  const revision = indexes.filter(({ state }) => state === "ready").length;
+  const page = useLoaded(link("find", address), () => loadPage(props), { revision });
   const { cursor = null, previous = null, index } = page.data ?? {};
   // Writes may have added or removed earlier pages.
-  const shown = place.after === undefined && previous === null ? 1 : Math.max(2, number);
+  const shown = after === undefined && previous === null ? 1 : Math.max(2, Number(number) || 0);
   const used = index === null ? "no index was used" : `index ${index}`;
+  const advised = page.error && may("admin", bucket) ? advisedFields(page.error.message) : undefined;
+  const turn = (step: number, place: typeof address): void =>
+    go("find", { ...first, page: String(shown + step), ...place });
+  const rows = first.rows ?? ROW_COUNTS[0]!;
   return (
     <Card title="Results" aside={page.data && <Name text={`page ${shown} · ${used}`} />}>
-      {whenLoaded(page, ({ entries }) => (
-        <FoundTable bucket={bucket} query={query} entries={entries} />
+      {whenLoaded(page, ({ entries, warning }) => (
+        <>
+          {warning !== undefined && <Failure error={new Error(warning)} />}
+          <FoundTable bucket={bucket} query={queryIn(address)} entries={entries} />
+        </>
       ))}
-      <div class="row end">
-        <Button
-          disabled={previous === null}
-          onClick={() => turnTo({ number: shown - 1, place: { before: previous! } })}
-        >
+      <div class="toolbar end">
+        {advised !== undefined && <NewIndex bucket={bucket} label="Create this index" fields={advised} />}
+        <Choice
+          label="Rows"
+          value={rows}
+          options={[...new Set([...ROW_COUNTS, rows])]}
+          onChange={(other) => go("find", { ...first, rows: other })}
+        />
+        <Button disabled={previous === null} onClick={() => turn(-1, { before: previous! })}>
           Previous
         </Button>
-        <Button disabled={cursor === null} onClick={() => turnTo({ number: shown + 1, place: { after: cursor! } })}>
+        <Button disabled={cursor === null} onClick={() => turn(1, { after: cursor! })}>
           Next
         </Button>
       </div>
@@ -324,7 +356,7 @@ function FoundTable(props: {
   const { bucket, query, entries } = props;
   // The page is drawn again every second, and splitting the values is slow.
   return useMemo(() => {
-    const paths = [...fieldsByName(query.where).keys(), query.order.orderBy ?? ""];
+    const paths = [...fieldsNamedIn(JSON.parse(query.where)), query.order.orderBy ?? ""];
     const wanted = paths.map((path) => path.replace(/^\$\./, "").split(/[.[]/)[0]!);
     const { names, rows } = fieldColumns(
       entries.map(({ value = "" }) => value),

@@ -82,7 +82,7 @@ export function KeyDetails(props: DetailsProps): VNode {
   );
 }
 
-function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readonly seen: StoredValue }): VNode {
+function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readonly seen: StoredValue }): VNode | false {
   const setTtl = async (form: FormData): Promise<void> => {
     const text = textOf(form, "ttl").trim();
     if (text === textOf(form, "shownTtl")) return;
@@ -91,7 +91,7 @@ function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readon
     else if (ttlMs > 0) await send("PUT", keyPath(place, "/ttl"), { ttlMs });
     else throw new Error("A time to live is longer than 0. To remove the expiry, empty the field.");
   };
-  const save = <Button onClick={() => download("value.bin", seen.bytes)}>Download</Button>;
+  const save = seen.collection === null && <Button onClick={() => download("value.bin", seen.bytes)}>Download</Button>;
   if (!supports(place, "removals") || !may("write", place.bucket, typedKey(place.name))) return save;
   return (
     <>
@@ -113,7 +113,7 @@ function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readon
       >
         <TtlField key={seen.expiresAtMs} expiresAtMs={seen.expiresAtMs} nowMs={place.nowMs} />
       </DialogButton>
-      {seen.collection === null && save}
+      {save}
       <DialogButton
         label="Delete"
         title={`Delete ${labelOf(place.name)}?`}

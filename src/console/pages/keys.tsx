@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { isForQueues } from "../../core/bucket-kinds.ts";
 import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
 import { chosenBucket, go, link, type PageProps } from "../address.ts";
-import { type Bucket, listBuckets, login, may } from "../api.ts";
+import { type Bucket, listBuckets, may, readablePrefixes } from "../api.ts";
 import { changeKey, hasKeys } from "../key-api.ts";
 import { BucketChoice } from "../parts/bucket-choice.tsx";
 import { Button, DialogButton, Field, Search, textOf } from "../parts/forms.tsx";
@@ -16,7 +16,7 @@ import { KeyTree } from "./key-tree.tsx";
 
 const TYPING_MS = 150;
 /** The limits of the search for a bucket with keys. A shard without a leader must not delay the page. */
-const PROBED_BUCKETS_MAX = 64;
+const PROBES_MAX = 64;
 const PROBE_MS_MAX = 2_000;
 const NO_VALUE = new Uint8Array(0);
 
@@ -35,26 +35,18 @@ export function KeysPage(props: PageProps): VNode {
 
 async function firstWithKeys(names: readonly string[]): Promise<string | undefined> {
   // Each refusal would be a line of the audit log.
-  const readable = names.filter((name) => login.grants.length === 0 || readGrants(name).length > 0);
-  for (const name of readable.slice(0, PROBED_BUCKETS_MAX))
-    if (await hasKeys(name, typedKey(firstReadablePrefix(name))).catch(() => false)) return name;
+  const places = names.flatMap((name) => readablePrefixes(name).map((prefix) => ({ name, prefix })));
+  for (const { name, prefix } of places.slice(0, PROBES_MAX))
+    if (await hasKeys(name, prefix).catch(() => false)) return name;
   return undefined;
-}
-
-function readGrants(bucket: string): typeof login.grants {
-  return login.grants.filter((grant) => grant.rights.includes("read") && [bucket, "*"].includes(grant.bucket));
-}
-
-/** A user whose grants have prefixes may not list the whole bucket. */
-function firstReadablePrefix(bucket: string): string {
-  const grants = readGrants(bucket);
-  return showKey(new TextEncoder().encode(grants.map(({ prefix = "" }) => prefix).sort()[0] ?? ""));
 }
 
 function Browser({ live, query, buckets, first }: PageProps & { first: string; buckets: readonly Bucket[] }): VNode {
   const names = buckets.map(({ name }) => name);
   const bucket = chosenBucket(query, names) ?? first;
-  const { prefix = firstReadablePrefix(bucket) } = query;
+  // A user whose grants have prefixes may not list the whole bucket.
+  const prefixes = readablePrefixes(bucket).map((bytes) => showKey(bytes));
+  const { prefix = prefixes[0] ?? "" } = query;
   // A link from elsewhere may have characters that need escapes.
   const chosen = query.key && showKey(typedKey(query.key));
   const [typed, setTyped] = useTyped(prefix, (text) =>
@@ -89,6 +81,7 @@ function Browser({ live, query, buckets, first }: PageProps & { first: string; b
           <a href={link("queues", { bucket })}>Show the queues</a>
         </p>
       )}
+      {prefixes.some((one) => one !== "") && <ReadablePrefixes bucket={bucket} prefixes={prefixes} />}
       <div class="browser">
         <KeyTree key={`${bucket}/${prefix}`} {...common} prefix={prefix} chosen={chosen} />
         <div class="stack">
@@ -111,6 +104,19 @@ function Browser({ live, query, buckets, first }: PageProps & { first: string; b
         </div>
       </div>
     </>
+  );
+}
+
+function ReadablePrefixes({ bucket, prefixes }: { readonly bucket: string; readonly prefixes: string[] }): VNode {
+  return (
+    <p class="row muted">
+      You may read the keys that begin with
+      {prefixes.map((prefix) => (
+        <a key={prefix} class="key-name" href={link("keys", { bucket, prefix })}>
+          <bdi>{prefix}</bdi>
+        </a>
+      ))}
+    </p>
   );
 }
 

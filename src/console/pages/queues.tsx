@@ -16,6 +16,7 @@ import { useLoaded } from "../use-loaded.ts";
 /** Each shown bucket is polled, and a browser has only six connections to a node. */
 const SHOWN_BUCKETS_MAX = 4;
 const SLOW_POLL_MS = 5_000;
+const FOLDED_LENGTH_MAX = 100;
 
 /** For each state of a job, its title and the meaning of the job's time. */
 const STATES = {
@@ -191,7 +192,7 @@ function Jobs({ bucket, queue, state, mayChange }: JobsProps): VNode {
       </DialogButton>
     </>
   );
-  const error = (job: Job): VNode => <bdi>{shownText(bytesIn("error", job))}</bdi>;
+  const error = (job: Job): VNode => <Folded text={shownText(bytesIn("error", job))} />;
   const columns: readonly Column<Job>[] = [
     ["Id", 10, (job) => <bdi>{idOf(job)}</bdi>, "wrap"],
     ["Attempts", 5.5, ({ attempt, attempts }) => (attempts === 0 ? attempt : `${attempt} of ${attempts}`), "wrap"],
@@ -231,6 +232,23 @@ function Jobs({ bucket, queue, state, mayChange }: JobsProps): VNode {
         />
       ))}
     </Card>
+  );
+}
+
+/** A long text shows its beginning until it is opened. */
+function Folded({ text }: { readonly text: string }): VNode {
+  const letters = [...text];
+  if (letters.length <= FOLDED_LENGTH_MAX) return <bdi>{text}</bdi>;
+  return (
+    <details>
+      <summary>
+        <bdi>{letters.slice(0, FOLDED_LENGTH_MAX).join("")}…</bdi>
+      </summary>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard has to reach what scrolls */}
+      <pre class="value" tabIndex={0}>
+        {text}
+      </pre>
+    </details>
   );
 }
 

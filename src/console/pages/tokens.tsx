@@ -2,8 +2,9 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { showCount } from "../../core/text/quantities.ts";
+import { checkTokenId, isTokenId } from "../../core/text/token-id.ts";
 import { get, send, textOfAnswer } from "../api.ts";
-import { Check, Choice, DialogButton, Field, millisecondsOf, textOf } from "../parts/forms.tsx";
+import { Check, Choice, DialogButton, doubt, Field, millisecondsOf, textOf } from "../parts/forms.tsx";
 import { editedGrants, GrantFields } from "../parts/grants.tsx";
 import { Card, Time, whenLoaded } from "../parts/layout.tsx";
 import { useLoaded } from "../use-loaded.ts";
@@ -22,7 +23,10 @@ export function Tokens({ users }: { readonly users: readonly string[] }): VNode 
     state.reload();
   };
   const revoke = async (form: FormData): Promise<void> => {
-    await send("DELETE", `tokens/${encodeURIComponent(textOf(form, "id").trim())}`);
+    const id = textOf(form, "id").trim();
+    if (isTokenId(id) && checkTokenId(id) === "unchecked")
+      doubt(form, "The cluster cannot tell whether a token has this id. Check it, or paste the whole token.");
+    await send("DELETE", `tokens/${encodeURIComponent(id)}`);
     setIssued(null);
     state.reload();
   };
@@ -48,7 +52,7 @@ export function Tokens({ users }: { readonly users: readonly string[] }): VNode 
         <Check name="now" value="End all existing tokens now" isOn={false} />
       </DialogButton>
       <DialogButton label="Revoke a token" action="Revoke" tone="danger" submit={revoke}>
-        <Field label="Token id" name="id" defaultValue={issued?.id ?? ""} required />
+        <Field label="Token id" name="id" defaultValue={issued?.id ?? ""} hint="Or the whole token." required />
       </DialogButton>
     </>
   );

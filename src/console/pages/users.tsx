@@ -3,9 +3,9 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { showRate, UNKNOWN } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
-import { type Grant, get, send } from "../api.ts";
+import { type Grant, get, listBuckets, may, send } from "../api.ts";
 import { Check, DialogButton, Field, newNameIn, numberOf, textOf } from "../parts/forms.tsx";
-import { editedGrants, GrantFields, Grants, uneditedGrants } from "../parts/grants.tsx";
+import { AllBuckets, editedGrants, GrantFields, Grants, uneditedGrants } from "../parts/grants.tsx";
 import { Badge, BoldName, Card, Name, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
@@ -35,12 +35,14 @@ export function UsersPage(): VNode {
   const access = useLoaded("access", () =>
     Promise.all([get<Pick<Access, "users">>("users"), get<Pick<Access, "roles">>("roles")]),
   );
+  const buckets = useLoaded("buckets", listBuckets).data?.map(({ name }) => name);
+  const seesAll = ["read", "write", "admin"].some((right) => may(right, "*", null));
   return whenLoaded(access, ([{ users }, { roles }]) => (
-    <>
+    <AllBuckets.Provider value={(seesAll && buckets) || null}>
       <Users users={users} roles={roles} reload={access.reload} />
       {users.length > 0 && <Tokens users={users.map(({ name }) => name)} />}
       <Roles roles={roles} reload={access.reload} />
-    </>
+    </AllBuckets.Provider>
   ));
 }
 

@@ -106,6 +106,24 @@ export function Check({ name, value, isOn }: CheckProps): VNode {
   );
 }
 
+/** The form names the field of this error, and moves the focus to it. */
+export class FieldError extends Error {
+  readonly field: string;
+
+  constructor(field: string, message: string) {
+    super(message);
+    this.field = field;
+  }
+}
+
+/** Input that is probably a mistake, but may be right. */
+class Doubt extends Error {}
+
+/** Stops the submission of a form, unless the user has read this very message and chosen to continue. */
+export function doubt(form: FormData, message: string): void {
+  if (form.get("despite") !== message) throw new Doubt(message);
+}
+
 interface FormProps extends Parent {
   /** The text of the button that submits. */
   readonly action: string;
@@ -120,23 +138,36 @@ export function Form(props: FormProps & { readonly other: ComponentChildren }): 
   const onSubmit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     if (state === "busy") return;
+    const form = event.currentTarget as HTMLFormElement;
     setState("busy");
     try {
-      await submit(new FormData(event.currentTarget as HTMLFormElement));
+      await submit(new FormData(form));
       setState(undefined);
     } catch (cause) {
-      setState(cause as Error);
+      const input = cause instanceof FieldError ? form.elements.namedItem(cause.field) : null;
+      if (!(input instanceof HTMLInputElement)) return setState(cause as Error);
+      setState(new Error(`${input.labels?.[0]?.textContent}: ${(cause as Error).message}`));
+      input.focus();
+      input.scrollIntoView({ block: "center" });
     }
   };
   return (
     <form onSubmit={onSubmit}>
       {children}
-      {state !== "busy" && <Failure error={state} />}
-      <div class="row end">
-        {other}
-        <button type="submit" class={tone} aria-disabled={state === "busy"}>
-          {action}
-        </button>
+      <div class="stack form-end">
+        {state !== "busy" && <Failure error={state} />}
+        {state instanceof Doubt && (
+          <label class="check" key={state.message}>
+            <input type="checkbox" name="despite" value={state.message} />
+            Continue anyway
+          </label>
+        )}
+        <div class="row end">
+          {other}
+          <button type="submit" class={tone} aria-disabled={state === "busy"}>
+            {action}
+          </button>
+        </div>
       </div>
     </form>
   );
@@ -206,14 +237,18 @@ export function textOf(form: FormData, name: string): string {
 export function numberOf(form: FormData, name: string, parse = wholeNumber, wanted = "a whole number"): number {
   const text = textOf(form, name).trim();
   const value = text === "" ? 0 : parse(text);
-  if (value === null) throw new Error(`“${text}” is not ${wanted}.`);
+  if (value === null) throw new FieldError(name, `“${text}” is not ${wanted}.`);
   return value;
 }
 
-/** The unit is required, except for 0: a TTL of "60" that meant seconds would remove its key at once. */
 export function millisecondsOf(form: FormData, name: string): number {
-  const parse = (text: string): number | null => (/\d$/.test(text) && text !== "0" ? null : parseDuration(text));
+  const parse = (text: string): number | null => (lacksUnit(text) ? null : parseDuration(text));
   return numberOf(form, name, parse, "a duration like 90s, 15m, 12h or 7d");
+}
+
+/** A duration needs a unit, except for 0: a TTL of "60" that meant seconds would remove its key at once. */
+export function lacksUnit(duration: string): boolean {
+  return /\d$/.test(duration) && duration !== "0";
 }
 
 function wholeNumber(text: string): number | null {

@@ -1,36 +1,46 @@
 /** Shows and edits the grants of a user, a role or a token. */
-import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { createContext, type VNode } from "preact";
+import { useContext, useState } from "preact/hooks";
 import { UNKNOWN } from "../../core/text/quantities.ts";
 import { showKey } from "../../core/text/shown-bytes.ts";
-import { bytesOf, type Grant } from "../api.ts";
+import { bytesOf, coversBucket, type Grant } from "../api.ts";
 import { base64Of } from "../key-api.ts";
-import { Button, Check, Field, textOf } from "./forms.tsx";
-import { Name } from "./layout.tsx";
+import { Button, Check, Field, FieldError, textOf } from "./forms.tsx";
+import { Badge, Name } from "./layout.tsx";
 
 const RIGHTS = ["read", "write", "admin", "cluster"];
 const NEW_GRANT: Grant = { bucket: "", prefix: "", rights: ["read"] };
 
+/** The names of all buckets. Null if the user may not see them all. */
+export const AllBuckets = createContext<readonly string[] | null>(null);
+
+/** A star is escaped, because a plain one stands for the rest of the key. */
+function prefixText({ prefix, prefixBase64 }: Grant): string {
+  return showKey(bytesOf(prefix, prefixBase64)).replaceAll("*", "\\x2a");
+}
+
 /** `role` names the role through which a user has the grant. */
 export function Grants({ grants }: { readonly grants: readonly (Grant & { readonly role?: string })[] }): VNode {
+  const buckets = useContext(AllBuckets);
   return (
     <>
       {grants.length === 0 && UNKNOWN}
-      {grants.map(({ bucket, prefix, prefixBase64, rights, role }, i) => (
+      {grants.map(({ role, ...grant }, i) => (
         <div key={i}>
-          {rights.join(", ")} <span class="muted">on</span>{" "}
-          {bucket === "*" ? (
+          {grant.rights.join(", ")} <span class="muted">on</span>{" "}
+          {grant.bucket === "*" ? (
             "all buckets"
           ) : (
             <code>
-              <Name text={bucket} />
+              <Name text={grant.bucket} />
             </code>
           )}{" "}
-          {(prefix || prefixBase64) && (
+          {prefixText(grant) && (
             <code>
-              <bdi>{showKey(bytesOf(prefix, prefixBase64))}</bdi>*
+              <bdi>{prefixText(grant)}</bdi>*
             </code>
           )}{" "}
+          {buckets?.some((name) => coversBucket(grant, name)) === false && <Badge tone="warn">no such bucket</Badge>}{" "}
           {role !== undefined && (
             <span class="muted">
               by the role <Name text={role} />
@@ -64,7 +74,7 @@ export function GrantFields({ grants }: { readonly grants: readonly Grant[] }): 
                 <Field
                   label="Key prefix"
                   name={`prefix ${i}`}
-                  defaultValue={showKey(bytesOf(grant.prefix, grant.prefixBase64))}
+                  defaultValue={prefixText(grant)}
                   placeholder="all keys"
                 />
               </div>
@@ -94,7 +104,14 @@ export function uneditedGrants(grants: readonly Grant[]): readonly Grant[] {
 export function editedGrants(form: FormData): readonly Grant[] {
   return form.getAll("grant").map((i) => ({
     bucket: textOf(form, `bucket ${i}`),
-    prefixBase64: base64Of(textOf(form, `prefix ${i}`)),
+    prefixBase64: base64Of(prefixIn(form, `prefix ${i}`)),
     rights: form.getAll(`rights ${i}`).map(String),
   }));
+}
+
+/** The prefix may end with a star, as tables and commands write it. */
+function prefixIn(form: FormData, name: string): string {
+  const prefix = textOf(form, name).replace(/\*$/, "");
+  if (!prefix.includes("*")) return prefix;
+  throw new FieldError(name, "A prefix is no pattern, so a star can only end it. For a star in a key, type \\x2a.");
 }
