@@ -170,7 +170,7 @@ test("no unnamed index changes a result: all plans agree with a filter over all 
       for (const [at, [n, value]] of written.entries()) shards[n % 2].put(`k${n}`, value, at);
       const model = new Map(written.map(([n, value]) => [`k${n}`, value]));
       for (const options of queries) {
-        const { orderBy, includeMissing, prefix = "", reverse } = options;
+        const { orderBy, includeMissing = true, prefix = "", reverse } = options;
         const expected = [...model]
           .filter(([key, value]) => key.startsWith(prefix) && value !== undefined && holds(options.where, value))
           .filter(([, value]) => orderBy === undefined || includeMissing || !Number.isNaN(rank(options, value)));
@@ -287,7 +287,7 @@ test("every plan of countBy gives the groups of a filter over all documents", ()
     const shards = [new MemoryRows(INDEXES), new MemoryRows(INDEXES)];
     for (const [n, value] of values.entries()) shards[n % 2].put(`k${n}`, value);
     for (const [options, field] of asked) {
-      const { orderBy, includeMissing, prefix = "" } = options;
+      const { orderBy, includeMissing = true, prefix = "" } = options;
       const found = values
         .filter((value, n) => `k${n}`.startsWith(prefix) && value !== undefined && holds(options.where, value))
         .filter((value) => orderBy === undefined || includeMissing || !Number.isNaN(rank(options, value)));
