@@ -14,8 +14,7 @@
  *       28         the versions: bucket u32, stamp high u32, stamp low u32, origin u16, expiry u64 (0: never),
  *                  key and value, each after its length u32; kind u8 (version.ts)
  *
- * A shard with histories or durable pins also sends the older versions and tombstones that these need. Release 0.10.0
- * also sends format 1, which has no kind, and format 2, in which that byte is 1 for a tombstone. Any thread.
+ * A shard with histories or durable pins also sends the older versions and tombstones that these need. Any thread.
  */
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
@@ -97,6 +96,7 @@ export function decodeRangePiece(bytes: Uint8Array): RangePiece {
   if (version > VERSION) {
     throw new EnvelopeError("NEWER_FORMAT", `a piece of a range in format ${version}; this release knows ${VERSION}`);
   }
+  if (version < VERSION) throw reader.invalid(`the format ${version}`);
   const isLast = reader.u16() === 1;
   const ordinal = reader.u32();
   const index = reader.u64();
@@ -109,14 +109,13 @@ export function decodeRangePiece(bytes: Uint8Array): RangePiece {
     const expiryMs = reader.u64();
     const key = reader.blob();
     const value = reader.blob();
-    versions.push({ bucket, key, stampHigh, stampLow, origin, expiryMs, value, kind: readKind(reader, version) });
+    versions.push({ bucket, key, stampHigh, stampLow, origin, expiryMs, value, kind: readKind(reader) });
   }
   reader.finish();
   return { ordinal, index, isLast, versions };
 }
 
-function readKind(reader: ByteReader, version: number): VersionKind {
-  if (version < 3) return version === 2 && reader.flag() ? VersionKind.tombstone : VersionKind.value;
+function readKind(reader: ByteReader): VersionKind {
   const kind = reader.u8();
   const isKnown = kind === VersionKind.value || kind === VersionKind.tombstone || keyTypeOf(kind) !== undefined;
   if (!isKnown) throw reader.invalid("a version of unknown kind");

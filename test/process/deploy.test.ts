@@ -1,6 +1,5 @@
 /** The files of deploy/: a tool of its kind accepts each, and their settings, probes and metrics exist. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { itemsOf } from "../../src/core/settings/setting-types.ts";
 import {
   copyFileSync,
   existsSync,
@@ -9,6 +8,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
@@ -16,12 +16,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { validate } from "dockerfile-utils";
 import manifest from "../../package.json" with { type: "json" };
-import { resolveSettings, settingDocs } from "../../src/node/config.ts";
+import { connect } from "../../src/client.ts";
+import { itemsOf } from "../../src/core/settings/setting-types.ts";
 import { queueFamilies } from "../../src/modules/queues/ports/metrics.ts";
+import { resolveSettings, settingDocs } from "../../src/node/config.ts";
 import { metricsOf } from "../../src/server/monitor/metrics.ts";
 import { ROOT, textOf } from "../docs/pages.ts";
 import { PROGRAM } from "../program.ts";
 import { type ServedNode, serveNode } from "../server/monitor/served-node.ts";
+import { until } from "../until.ts";
+import { freePorts } from "./free-ports.ts";
 
 const TOOL_MS_MAX = 60_000;
 const COMPOSE = "deploy/docker/compose.yaml";
@@ -94,6 +98,55 @@ withTool("promtool", "promtool accepts the queries of the dashboard", (run) => {
   run(["check", "rules", written("panels.yml", JSON.stringify({ groups: [{ name: "panels", rules }] }))]);
 });
 
+/** Panels that show 0 on a healthy lone node with little data. */
+const AT_REST = ["Changes of leader in 10 minutes", "Compaction debt", "Ring fill"];
+
+/** Two scrapes: one of a new node, and one after reads, writes, an error, a job and transactions of both kinds. */
+async function scrapesAroundLoad(): Promise<Map<string, string>[]> {
+  await using loaded = await serveNode({ path: join(scratch, "loaded"), workers: 1, shards: 2, compression: "zstd" });
+  const scrape = async () =>
+    new Map([...(await loaded.metrics()).matchAll(/^(\w.*) (\S+)$/gm)].map(([, series, value]) => [series, value]));
+  const before = await scrape();
+  await using db = await connect({ nodes: [loaded.client] });
+  await db.buckets.create("shop");
+  const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
+  await Promise.all(keys.map((key) => db.bucket("shop").put(key, "text ".repeat(50))));
+  await loaded.say("FLUSH");
+  for (const key of keys) await Promise.all([key, `${key}-absent`].map((one) => db.bucket("shop").get(one)));
+  await db.bucket("shop").increment("k1").catch(String);
+  await db.transaction((tx) => tx.bucket("shop").put("draft", 1));
+  await db.transaction(async (tx) =>
+    tx.bucket("shop").put("open", (await Array.fromAsync(tx.bucket("shop").scan())).length),
+  );
+  await db.queue("mail").add(1);
+  return [before, await scrape()];
+}
+
+withTool("promtool", "each panel of the dashboard shows an ordinary load", async (run) => {
+  const [before, after] = await scrapesAroundLoad();
+  const input_series = [...after].map(([series, value]) => ({
+    series: `${series.replace(/\}$/, ",").replace(/^\w+$/, "$&{")}job="edb",instance="n1"}`,
+    values: `${before.get(series) ?? 0} ${value}`,
+  }));
+  // A lone node has no peer that could lag.
+  const panels = JSON.parse(dashboard).panels.filter(({ targets, title }) => targets && title !== "Lag in entries");
+  const promql_expr_test = panels.flatMap(({ title, targets }) =>
+    targets.map(({ expr }) => {
+      const query = expr.replaceAll("$job", "edb").replaceAll("$instance", "n1").replaceAll("$__rate_interval", "2m");
+      const shown = `group((${query}) ${AT_REST.includes(title) ? ">=" : ">"} 0)`;
+      return { expr: shown, eval_time: "1m", exp_samples: [{ labels: "{}", value: 1 }] };
+    }),
+  );
+  // Most typed transactions are drafts, which have a counter of their own.
+  const { targets } = panels.find(({ title }) => title.startsWith("Transactions"));
+  expect(targets.map(({ expr }) => expr).join()).toContain("transactions_drafts_total");
+  run([
+    "test",
+    "rules",
+    written("load.yml", JSON.stringify({ tests: [{ interval: "1m", input_series, promql_expr_test }] })),
+  ]);
+});
+
 withTool(process.execPath, "the dashboard has Grafana's schema", (run) => {
   symlinkSync(join(ROOT, "node_modules"), join(scratch, "node_modules"));
   const file = written("dashboard.ts", `export const dashboard: import("@grafana/schema").Dashboard = ${dashboard};`);
@@ -149,10 +202,8 @@ test("the services of Compose are each other's peers", () => {
   }
 });
 
-test.each([
-  ["false", { tlsPeer: "on", insecurePeers: false }],
-  ["true", { tlsPeer: "off", insecurePeers: true }],
-])("with ENVELOPEDB_INSECURE_PEERS=%s, the containers start a node with %j", (value, expected) => {
+/** The variables that the commands of a service of Compose and of a pod pass to the node. */
+function startedWith(changes: Record<string, string>): Record<string, string>[] {
   const bin = mkdtempSync(join(scratch, "bin-"));
   writeFileSync(join(bin, "envelopedb"), '#!/bin/sh\n[ "$*" = node ] && env', { mode: 0o755 });
   const { n2 } = Bun.YAML.parse(textOf(COMPOSE)).services;
@@ -160,28 +211,44 @@ test.each([
   const [{ command, args, env }] = spec.template.spec.containers;
   const ofPod = env.map(({ name, value = "envelopedb-0" }) => [name, value.replace(/\$\(\w+\)/g, "envelopedb-0")]);
   expect(n2.environment.ENVELOPEDB_INSECURE_PEERS).toMatch(/^\$\{ENVELOPEDB_INSECURE_PEERS:-false\}$/);
-  for (const [words, variables] of [
+  return [
     [[...n2.entrypoint, ...n2.command].map((word) => word.split("$$").join("$")), n2.environment],
     [[...command, ...args], Object.fromEntries(ofPod)],
-  ]) {
-    const env = { ...variables, ENVELOPEDB_INSECURE_PEERS: value, PATH: `${bin}:${process.env.PATH}` };
+  ].map(([words, variables]) => {
+    const env = { ...variables, ...changes, PATH: `${bin}:${process.env.PATH}` };
     const seen = [...String(Bun.spawnSync(words, { env }).stdout).matchAll(/^(\w+)=(.*)/gm)];
-    expect(settingsWith(Object.fromEntries(seen.map((match) => match.slice(1))))).toMatchObject(expected);
-  }
+    return Object.fromEntries(seen.map((match) => match.slice(1)));
+  });
+}
+
+test.each([
+  ["false", {}, { tlsPeer: "on", insecurePeers: false }],
+  ["true", {}, { tlsPeer: "off", insecurePeers: true }],
+  ["true", { ENVELOPEDB_TLS_CLIENT: "off", ENVELOPEDB_TLS_HTTP: "off" }, { tlsPeer: "off" }],
+  ["true", { ENVELOPEDB_TLS_CLIENT: "required" }, { tlsPeer: "off", tlsClient: "required" }],
+  ["true", { ENVELOPEDB_TLS_HTTP: "on" }, { tlsPeer: "off", tlsHttp: "on" }],
+])("with ENVELOPEDB_INSECURE_PEERS=%s and %j, the containers start a node with %j", (value, more, expected) => {
+  for (const variables of startedWith({ ENVELOPEDB_INSECURE_PEERS: value, ...more }))
+    expect(settingsWith(variables)).toMatchObject(expected);
 });
 
-test("certs.sh gives each service of Compose only its own files, and renews them", () => {
-  const folder = join(scratch, "docker");
-  mkdirSync(folder);
+test("certs.sh gives each service of Compose only its own files, renews them, and a node serves with them", async () => {
+  // A checkout in which no command envelopedb is installed.
+  const folder = join(scratch, "checkout/deploy/docker");
+  mkdirSync(folder, { recursive: true });
+  for (const name of ["src", "node_modules"]) symlinkSync(join(ROOT, name), join(scratch, "checkout", name));
   const script = join(folder, "certs.sh");
   copyFileSync(join(ROOT, "deploy/docker/certs.sh"), script);
-  // Only root can give files to another user.
-  const fakes = `envelopedb() { ${PROGRAM.map((word) => `"${word}"`).join(" ")} "$@"; }
-    sudo() { if [ "$2" = -o ]; then shift 3; install "$@"; else "$@"; fi; }`;
   const certificates = [1, 2].map(() => {
-    expect(Bun.spawnSync(["sh", "-c", `${fakes}\n. "$0"`, script]).exitCode).toBe(0);
+    const { exitCode, stderr } = Bun.spawnSync(["sh", "-c", 'umask 077; sh "$0"', script], {
+      env: { PATH: "/usr/bin:/bin" },
+    });
+    expect(exitCode, String(stderr)).toBe(0);
     return readFileSync(join(folder, "tls/n2/n2.pem"), "utf8");
   });
+  // Any user of a container can read its mount, and no other user of the machine can reach it.
+  const modes = ["tls", "tls/n2", "tls/n2/n2-key.pem"].map((name) => statSync(join(folder, name)).mode & 0o777);
+  expect(modes).toEqual([0o700, 0o755, 0o644]);
   expect(certificates[1]).not.toBe(certificates[0]);
   for (const { environment, volumes } of Object.values(Bun.YAML.parse(textOf(COMPOSE)).services)) {
     const [source, target] = volumes[1].split(":");
@@ -189,6 +256,21 @@ test("certs.sh gives each service of Compose only its own files, and renews them
     const mounted = readdirSync(join(folder, source)).map((name) => `${target}/${name}`);
     expect(mounted.sort()).toEqual([tlsAuthority, tlsKey, tlsCertificate]);
   }
+
+  const [started] = startedWith({ ENVELOPEDB_INSECURE_PEERS: "true", ENVELOPEDB_TLS_HTTP: "on" });
+  const ofTls = Object.entries(started).filter(([name]) => /_(TLS|INSECURE|ID)/.test(name));
+  const env = Object.fromEntries(ofTls.map(([name, value]) => [name, value.replace("/tls/", `${folder}/tls/n2/`)]));
+  const [client, peer, http] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const flags = ["--data", join(scratch, "n2"), "--shards", "1", "--client", client, "--peer", peer, "--http", http];
+  await using child = Bun.spawn([...PROGRAM, "node", ...flags], { env, stdout: "ignore", stderr: "ignore" });
+  const tls = { ca: readFileSync(join(folder, "certs/ca.pem"), "utf8") };
+  const isReady = () =>
+    fetch(`https://${http}/health/ready`, { tls }).then(
+      ({ ok }) => ok,
+      () => false,
+    );
+  await until(async () => child.exitCode !== null || (await isReady()));
+  expect(child.exitCode).toBeNull();
 });
 
 test("the commented lines of the templates turn on TLS for all ports", () => {
@@ -235,6 +317,14 @@ test("the guide's steps for a lost volume delete the claim of the pod before the
   // A claim stays while its pod exists, so the first command must not wait.
   const steps = `kubectl delete pvc ${claim} --wait=false\nkubectl delete pod ${pod}\n`;
   expect(textOf("docs/guide/deploying.md").includes(steps)).toBe(true);
+});
+
+test("only the group of a pod may read its secret", () => {
+  const { spec } = Bun.YAML.parse(textOf(KUBERNETES)).find(({ kind }) => kind === "StatefulSet").spec.template;
+  expect([spec.volumes[0].secret.defaultMode, spec.securityContext.fsGroup]).toEqual([
+    0o440,
+    spec.securityContext.runAsGroup,
+  ]);
 });
 
 withTool("kubernetes-validate", "the manifests have the schemas of Kubernetes", (run) => {

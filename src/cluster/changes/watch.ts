@@ -12,7 +12,7 @@ import { stampMilliseconds } from "../../core/stamp.ts";
 import type { FeedPage, NumberedChange } from "../../record/feed-format.ts";
 import { expiryBy } from "../routing/own-times.ts";
 import type { FeedRead, FeedTail } from "./feed-tail.ts";
-import { tokenField } from "./token-format.ts";
+import { tokenField, tokenTime } from "./token-format.ts";
 import type { RunningWatch, WatchedChange, WatchQuery, WatchSink } from "./watching.ts";
 
 interface Cursor {
@@ -28,8 +28,6 @@ export interface WatchTime {
   readonly aheadMs: number;
   /** No change that this node knows of is later. */
   latestMs(): number;
-  /** The end of a token none of whose changes is later than this. */
-  tokenEnd(timeMs: number): string;
 }
 
 /** Converts a stamp without arithmetic on big integers. */
@@ -166,7 +164,7 @@ export class Watch implements RunningWatch {
     // In a single shard, all watches give a change the same token.
     const now = this.#cursors.length > 1 ? this.#presentEnd() : null;
     const page = changes.map((one) => {
-      const end = now ?? this.#time.tokenEnd(stampMilliseconds(one.change.stampHigh, one.change.stampLow));
+      const end = now ?? tokenTime(stampMilliseconds(one.change.stampHigh, one.change.stampLow));
       return this.#shown(one, before + tokenField(one.sequence) + after + end);
     });
     cursor.position = through;
@@ -175,7 +173,7 @@ export class Watch implements RunningWatch {
   }
 
   #presentEnd(): string {
-    return this.#time.tokenEnd(Math.max(this.#changedMs, this.#time.latestMs()));
+    return tokenTime(Math.max(this.#changedMs, this.#time.latestMs()));
   }
 
   #shown({ change }: NumberedChange, token: string): WatchedChange {

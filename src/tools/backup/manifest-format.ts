@@ -16,8 +16,8 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { parseIfJson } from "../../core/text/exact-json.ts";
 
 /**
- * A manifest has the lowest format that its content allows: 2 with a ledger, and 3 with collections. Readers, also
- * those of 0.10.0, check it by encoding its content again, so they take any other number for damage.
+ * A manifest has the lowest format that its content allows: 2 with a ledger, and 3 with collections. Readers
+ * check it by encoding its content again, so they take any other number for damage.
  */
 const FORMAT = 3;
 export const Folder = { backups: "backups", files: "files", log: "log", locks: "locks" } as const;

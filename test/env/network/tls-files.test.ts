@@ -1,6 +1,7 @@
 /** When changed certificate files are used, when they are refused, and the log messages about them. */
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
+import * as fs from "node:fs";
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -135,6 +136,24 @@ test("a key that others can read is warned of", () => {
   open();
   expect(lines).toHaveLength(1);
   expect(lines[0]).toContain("can be read by others");
+});
+
+test("a key of another owner may be shared with a group, as Kubernetes does, but not with everybody", () => {
+  using _ = spyOn(process, "getuid").mockReturnValue(54_321);
+  chmodSync(join(directory, "own-key.pem"), 0o440);
+  open();
+  expect(lines).toEqual([]);
+  chmodSync(join(directory, "own-key.pem"), 0o644);
+  open();
+  expect(lines).toEqual([expect.stringContaining("chmod 640")]);
+  // The folder is a mount, as in Compose.
+  const { statSync } = fs;
+  using __ = spyOn(fs, "statSync").mockImplementation((path) => ({
+    ...statSync(path),
+    dev: path === directory ? 1 : 2,
+  }));
+  open();
+  expect(lines).toHaveLength(1);
 });
 
 test("the end of a certificate is announced for its last thirty days, once a day, and its passing too", async () => {

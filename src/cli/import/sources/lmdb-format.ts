@@ -31,7 +31,6 @@ const NODE = { overflow: 0x01, tree: 0x02, several: 0x04 } as const;
 const ENCRYPTED = 0x2000;
 
 export interface Tree {
-  readonly flags: number;
   /** 0 if the tree is empty. */
   readonly depth: number;
   readonly entryCount: number;
@@ -105,12 +104,12 @@ function metaAt(file: SourceFile, offset: number, headerBytes: number): Snapshot
 }
 
 function treeOf(data: ByteReader): Tree {
-  data.skip(4);
-  const [flags, depth] = [data.u16(), data.u16()];
+  data.skip(6);
+  const depth = data.u16();
   data.skip(24);
   const [entryCount, root] = [data.u64(), Number(data.i64())];
   if (depth > DEPTH_MAX || (depth === 0) !== (root === -1)) throw data.invalid(`a tree of depth ${depth}`);
-  return { flags, depth, entryCount, root };
+  return { depth, entryCount, root };
 }
 
 /** The keys of a tree in its order. A program may define that order, so `after` is found by a walk. It must be a key of the tree. */
@@ -199,7 +198,7 @@ function leafOf(snapshot: Snapshot, { size, flags, key, page: data, dataAt }: No
     return holding(values[0]!.key, values.length);
   }
   const values = flags === (NODE.several | NODE.tree) ? treeOf(data) : null;
-  const [first] = values === null ? [] : nodesOf(snapshot, values, null);
+  const [first] = values === null ? [] : nodesOf(snapshot, values);
   if (values === null || first === undefined) throw data.invalid(`an entry with the flags ${flags} and no value`);
   return holding(first.key, values.entryCount);
 }
