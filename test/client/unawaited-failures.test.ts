@@ -65,7 +65,8 @@ describe.each([
     const ended = db.transaction(async (tx) => {
       const a = tx.bucket(name, { schema });
       if (isOpen) await a.has("ann");
-      void a.put("bob", 10);
+      // Once the connection has a permit, the draft takes writes at once.
+      await a.put("bob", 10);
       await work(a, tx);
     });
     return [await ended.then(ignore, (error) => error), await db.bucket(name).get("bob")];
@@ -80,6 +81,11 @@ describe.each([
 
   test.each(Object.entries(HANDLINGS))("a failure is handled by %s", async (_, handle) => {
     expect(await outcomeOf((a) => handle(() => a.put("ann", -5)))).toEqual([undefined, 10]);
+  });
+
+  test("a failure is found among calls that wait for the node", async () => {
+    const [error, bob] = await outcomeOf((a) => void [a.has("cy"), a.put("ann", -5), a.put("cy", 1)]);
+    expect([error?.code, bob]).toEqual(["INVALID_ARGUMENT", undefined]);
   });
 
   test("sound unawaited writes commit", async () => {
