@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { connect } from "../../../src/client.ts";
 import { openSocketChannel } from "../../../src/client/transport/open-socket.ts";
+import { connect } from "../../../src/client.ts";
 import { until } from "../../until.ts";
 import { isInHistory, PREVIOUS_RELEASE, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
@@ -54,17 +54,17 @@ test("the id is equal on all members, outlasts the first one, and is new after a
 });
 
 test.skipIf(!isInHistory(PREVIOUS_RELEASE))(
-  "a database gets its id with the last upgrade, and older clients read it",
+  "a database keeps its id through an upgrade, and older clients read it",
   async () => {
     await using stack = new AsyncDisposableStack();
     const old = stack.use(unpackBuild(PREVIOUS_RELEASE));
     const cluster = stack.adopt(await TestCluster.prepare({ nodes: 2, shards: 1, workers: 0 }), (one) => one.stop());
     await Promise.all([cluster.restart(0, old.main), cluster.restart(1)]);
     await cluster.leader();
-    expect(await welcomedId(cluster, 1)).toBeUndefined();
-    await cluster.replace(0, MAIN);
     const [id, other] = await idsOf(cluster);
     expect(other).toBe(id);
+    await cluster.replace(0, MAIN);
+    expect(await idsOf(cluster)).toEqual([id, id]);
     const oldClient = await import(join(old.main, "../client.ts"));
     await using db = await oldClient.connect({ nodes: cluster.targets.split(","), timeoutMs: 60_000 });
     expect(await db.bucket("0").increment("n")).toBe(1);

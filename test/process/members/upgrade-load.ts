@@ -4,6 +4,8 @@
  * ends, as behind a load balancer that drains it.
  */
 import { expect } from "bun:test";
+import { replyText } from "../../../src/cli/resp/reply.ts";
+import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import {
   BucketExistsError,
   connect,
@@ -12,8 +14,6 @@ import {
   text,
   UnknownOutcomeError,
 } from "../../../src/client.ts";
-import { replyText } from "../../../src/cli/resp/reply.ts";
-import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import type { TestCluster } from "../test-cluster.ts";
 
 const KEYS_PER_KIND = 8;
@@ -31,7 +31,7 @@ export class UpgradeLoad {
   readonly #lanes: Promise<void>[];
   #isOver = false;
   #callCount = 0;
-  /** Undefined: a node of the earlier build has answered, which tells none. */
+  /** Undefined until the first write of the chain has been answered. */
   #toldVersion: bigint | undefined;
 
   static async start(cluster: TestCluster): Promise<UpgradeLoad> {
