@@ -125,7 +125,7 @@ function* recordsOf(file: SourceFile): Generator<ByteReader> {
   if (pieces.length > 0) throw cutOff(file);
 }
 
-/** A crash leaves only an unacknowledged record incomplete, but a partial copy looks the same and may lack any number. */
+/** A crash cuts only an unacknowledged record, but a partial copy looks the same and may lack many records. */
 function cutOff({ path }: SourceFile): EnvelopeError {
   const advice = "copy it again if it is a partial copy; after a crash, open and close it once with LevelDB";
   return new EnvelopeError("CORRUPTION", `the last record of ${path} is incomplete: ${advice}`);

@@ -112,7 +112,7 @@ function treeOf(data: ByteReader): Tree {
   return { depth, entryCount, root };
 }
 
-/** The keys of a tree in its order. A program may define that order, so `after` is found by a walk. It must be a key of the tree. */
+/** The keys of a tree in its order. A program may define that order, so the key `after` is found by a walk. */
 export function* leavesOf(snapshot: Snapshot, tree: Tree, after: Uint8Array | null = null): Generator<Leaf> {
   let entryCount = 0;
   let isAfter = after === null;
