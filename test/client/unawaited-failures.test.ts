@@ -103,27 +103,28 @@ describe.each([
 });
 
 describe("an error that passes on to a promise of the program", () => {
+  const WORKS = `[
+    (a) => void debit(a),
+    (a) => void Promise.all([a.put("ann", 1, { wrong: true })]),
+    (a) => void a.put("ann", 1, { wrong: true }).catch((cause) => Promise.reject(cause)),
+    (a) => debit(a) && a.has("ann"),
+    async (a) => {
+      const debited = debit(a);
+      await a.has("ann");
+      await debited.catch(() => undefined);
+    },
+    (a) => debit(a).catch(() => void Promise.reject(new Error("of other code"))),
+    (a) => void a.get("ann", { wrong: true }).catch(() => undefined),
+  ]`;
+
   /** The test runner fails a test for an unhandled rejection, so these run in a process of their own. */
-  async function run(listener: string): Promise<[string, number]> {
+  async function run(listener: string, works = WORKS): Promise<[string, number]> {
     const source = `
       import { connect } from ${JSON.stringify(`${import.meta.dir}/../../src/client.ts`)};
       ${listener};
       const db = await connect({ nodes: [${JSON.stringify(server.address)}] });
       const debit = async (a) => void (await a.put("ann", 1, { wrong: true }));
-      const works = [
-        (a) => void debit(a),
-        (a) => void Promise.all([a.put("ann", 1, { wrong: true })]),
-        (a) => void a.put("ann", 1, { wrong: true }).catch((cause) => Promise.reject(cause)),
-        (a) => debit(a) && a.has("ann"),
-        async (a) => {
-          const debited = debit(a);
-          await a.has("ann");
-          await debited.catch(() => undefined);
-        },
-        (a) => debit(a).catch(() => void Promise.reject(new Error("of other code"))),
-        (a) => void a.get("ann", { wrong: true }).catch(() => undefined),
-      ];
-      for (const work of works) {
+      for (const work of ${works}) {
         const ended = db.transaction(async (tx) => {
           void tx.bucket("b${bucketCount}").increment("bob");
           await work(tx.bucket("b${bucketCount}"));
@@ -146,5 +147,19 @@ describe("an error that passes on to a promise of the program", () => {
 
   test("does so without a listener too, and the error of other code still fails the process", async () => {
     expect((await run(""))[0]).toMatch(new RegExp(`^${REFUSED}done .*exit 1$`));
+  });
+
+  test("the error of other code hides no failed write of the same turn", async () => {
+    const works = `[(a) => {
+      void a.put("ann", 1, { wrong: true }).catch(() => void Promise.reject(new Error("of other code")));
+      void debit(a);
+      return a.has("ann");
+    }]`;
+    expect((await run('process.on("uncaughtException", () => {})', works))[1]).toBe(0);
+  });
+
+  test("a listener that was added with once gets the error of other code, and the process goes on", async () => {
+    const works = '[(a) => debit(a).catch(() => void Promise.reject(new Error("of other code")))]';
+    expect(await run('process.once("unhandledRejection", () => {})', works)).toEqual(["done 0 exit 0", 1]);
   });
 });

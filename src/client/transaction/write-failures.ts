@@ -70,7 +70,8 @@ export class WriteFailures {
     const events: NodeJS.EventEmitter | undefined = globalThis.process;
     if (typeof events?.listenerCount !== "function" || isOn === isListening) return;
     isListening = isOn;
-    events[isOn ? "on" : "off"]("unhandledRejection", WriteFailures.#onUnhandled);
+    // This listener comes first, so that it still counts one that the program has added with `once`.
+    events[isOn ? "prependListener" : "off"]("unhandledRejection", WriteFailures.#onUnhandled);
     events[isOn ? "on" : "off"]("rejectionHandled", WriteFailures.#onHandled);
   }
 
@@ -78,9 +79,12 @@ export class WriteFailures {
     const owners = [...listening].filter((one) => [...one.#causes!.values()].includes(cause));
     for (const owner of owners) owner.#reported!.set(promise, cause);
     if (owners.length > 0 || process.listenerCount("unhandledRejection") > 1) return;
-    // Without this listener, the error of other code would have ended the process. So it is raised again.
-    WriteFailures.#listen(false);
-    void Promise.reject(cause);
+    // Without this listener, the error of other code would have ended the process. So it is raised again, but only after
+    // the other reports of this turn, because the process may survive it.
+    void rejectionsReported().then(() => {
+      WriteFailures.#listen(false);
+      throw cause;
+    });
   }
 
   static #onHandled(promise: unknown): void {
