@@ -135,7 +135,7 @@ export class ObjectOrigins {
         throw new InvalidArgumentError(
           `the change would erase the parts of ${origin.path} that the schema leaves out; let it keep them, as z.looseObject does`,
         );
-      const all = items.map((item, at) => restoredIn(isSame ? origin : undefined, at, item));
+      const all = items.map((item, at) => restoredIn(origin, at, item));
       if (all.every((item, at) => item === items[at])) return next;
       return next instanceof Map ? new Map(all as [unknown, unknown][]) : next instanceof Set ? new Set(all) : all;
     }
@@ -154,7 +154,8 @@ export class ObjectOrigins {
     // The object has moved away with its fields, and this one is no copy of it.
     const origin = former?.isKept && !isCopied ? undefined : former;
     const isRead = origin !== undefined && origin.unread.size < Object.keys(origin.seen as Fields).length;
-    const likeness = isRead ? equalCount(origin.seen as Fields, next) : 0;
+    const likeness = isRead ? equalCount(origin.seen as Fields, next, origin.unread) : 0;
+    const fieldCount = Object.keys(next).length;
     const unseen = unseenFields(origin);
     const source = this.#copied.find((other) => {
       if (other === former || !(other.isPartial || origin?.isPartial)) return false;
@@ -162,9 +163,10 @@ export class ObjectOrigins {
       const count = equalCount(seen, next);
       if (isRead && count <= likeness) return false;
       const names = Object.keys(seen);
-      // A new field beside its model, which stays, is more likely a new entry than a changed copy.
-      if (origin === undefined && other.isPresent && count < names.length) return false;
-      const isAlike = names.every((name) => Object.hasOwn(next, name)) || 2 * count > names.length;
+      // An object in a new place is more likely a new entry than a changed copy, if its model stays or has no equal field.
+      if (origin === undefined && count < (other.isPresent ? names.length : 1)) return false;
+      const isAlike =
+        names.every((name) => Object.hasOwn(next, name)) || 2 * count > Math.min(names.length, fieldCount);
       return isAlike && !isDeepStrictEqual(unseenFields(other), unseen);
     });
     if (source === undefined) return origin;
@@ -179,10 +181,13 @@ function unseenFields(origin: Origin | undefined): [string, unknown][] {
   return Object.entries(origin.stored).filter(([name]) => !Object.hasOwn(origin.seen as Fields, name));
 }
 
-function equalCount(one: Fields, other: Fields): number {
+/** A field that the function has not read can be equal only by chance, so it does not count. */
+function equalCount(one: Fields, other: Fields, unread?: ReadonlySet<string>): number {
   let count = 0;
-  for (const name in one)
+  for (const name in one) {
+    if (unread?.has(name)) continue;
     if (typeof one[name] === "object" ? isDeepStrictEqual(one[name], other[name]) : one[name] === other[name]) count++;
+  }
   return count;
 }
 

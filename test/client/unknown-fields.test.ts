@@ -16,6 +16,7 @@ const vienna = { city: "Vienna", zip: 1010 };
 const graz = { city: "Graz", zip: 8010 };
 const linz = { city: "Linz", zip: 4020 };
 const BOTH = { live: vienna, draft: graz };
+const VISITED = { live: { ...vienna, visits: 1 }, draft: { ...graz, visits: 1 } };
 const COPY = /may be a copy of/;
 
 /** Each has the stored value, the change, and the new stored value or the error. */
@@ -43,6 +44,10 @@ const CHANGES = {
   "an untouched array": [{ list: [graz, linz], live: vienna }, ({ list }) => ({ list }), { list: [graz, linz] }],
   "a copied array": [{ list: [graz, linz] }, ({ list }) => ({ list: list.map((one) => ({ ...one })) }), { list: [graz, linz] }],
   "a changed array": [{ list: [graz, linz] }, ({ list }) => ({ list: list.slice(1) }), /would erase the parts of \$\.list/],
+  "a new object beside a deleted one": [BOTH, (page) => ({ live: structuredClone(page).live, old: { city: "Wels" } }), { live: vienna, old: { city: "Wels" } }],
+  "spreads of an object and of an element that looks the same": [{ live: vienna, list: [{ city: "Vienna" }] }, ({ live, list }) => ({ live: { ...live, visits: 1 }, list: list.map((one) => ({ ...one, visits: 2 })) }), { live: { ...vienna, visits: 1 }, list: [{ city: "Vienna", visits: 2 }] }],
+  "a moved copy without one field": [VISITED, ({ draft: { visits, ...rest } }) => ({ live: rest }), COPY],
+  "a changed copy in the place of an object that was read in part": [VISITED, ({ live, draft }) => ({ live: { ...draft, city: live.city + draft.city } }), COPY],
   "a moved copy": [BOTH, ({ draft }) => ({ live: { ...draft } }), COPY],
   "a moved and changed copy": [BOTH, ({ draft }) => ({ live: { ...draft, city: draft.city.toUpperCase() } }), COPY],
   "a copy in a new field": [BOTH, (page) => ({ ...page, old: { ...page.live } }), COPY],
