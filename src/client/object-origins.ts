@@ -163,7 +163,7 @@ export class ObjectOrigins {
       const count = equalCount(seen, next);
       if (isRead && count <= likeness) return false;
       const names = Object.keys(seen);
-      // An object in a new place is more likely a new entry than a changed copy, if its model stays or has no equal field.
+      // In a new place, an entry is more likely new than a changed copy, if its model stays or has no equal field.
       if (origin === undefined && count < (other.isPresent ? names.length : 1)) return false;
       const isAlike =
         names.every((name) => Object.hasOwn(next, name)) || 2 * count > Math.min(names.length, fieldCount);
