@@ -79,8 +79,8 @@ export class WriteFailures {
     const owners = [...listening].filter((one) => [...one.#causes!.values()].includes(cause));
     for (const owner of owners) owner.#reported!.set(promise, cause);
     if (owners.length > 0 || process.listenerCount("unhandledRejection") > 1) return;
-    // Without this listener, the error of other code would have ended the process. So it is raised again, but only after
-    // the other reports of this turn, because the process may survive it.
+    // Without this listener, the error of other code would have ended the process. So it is raised again, but
+    // only after the other reports of this turn, because the process may survive it.
     void rejectionsReported().then(() => {
       WriteFailures.#listen(false);
       throw cause;
