@@ -36,6 +36,8 @@ export class ObjectOrigins {
   readonly #unwatchers: (() => void)[] = [];
   /** The objects of which the function has read every field. */
   #copied: Origin[] = [];
+  /** The same objects by each of their values, so that a large record is not compared in all pairs. */
+  readonly #copiedWith = new Map<string, Origin[]>();
 
   /** `value` is the output of the schema for `stored`, and `seen` is a copy of it. */
   constructor(value: unknown, stored: unknown, seen: unknown) {
@@ -54,6 +56,11 @@ export class ObjectOrigins {
     for (const unwatch of this.#unwatchers.splice(0)) unwatch();
     const all = [...this.#origins.values()];
     this.#copied = all.filter(({ seen, unread }) => isPlain(seen) && unread.size === 0 && Object.keys(seen).length > 0);
+    for (const origin of this.#copied)
+      for (const text of fieldTexts(origin.seen as Fields)) {
+        if (!this.#copiedWith.has(text)) this.#copiedWith.set(text, []);
+        this.#copiedWith.get(text)!.push(origin);
+      }
     const formers = new Map([[result, this.#root]]);
     for (const [object, former] of formers) {
       const own = this.#origins.get(object);
@@ -157,14 +164,15 @@ export class ObjectOrigins {
     const likeness = isRead ? equalCount(origin.seen as Fields, next, origin.unread) : 0;
     const fieldCount = Object.keys(next).length;
     const unseen = unseenFields(origin);
-    const source = this.#copied.find((other) => {
+    const equalCountMin = isRead ? likeness + 1 : Number(origin === undefined);
+    const source = this.#candidates(next, equalCountMin).find((other) => {
       if (other === former || !(other.isPartial || origin?.isPartial)) return false;
       const seen = other.seen as Fields;
       const count = equalCount(seen, next);
-      if (isRead && count <= likeness) return false;
+      if (count < equalCountMin) return false;
       const names = Object.keys(seen);
       // In a new place, an entry is more likely new than a changed copy, if its model stays or has no equal field.
-      if (origin === undefined && count < (other.isPresent ? names.length : 1)) return false;
+      if (origin === undefined && other.isPresent && count < names.length) return false;
       const isAlike =
         names.every((name) => Object.hasOwn(next, name)) || 2 * count > Math.min(names.length, fieldCount);
       return isAlike && !isDeepStrictEqual(unseenFields(other), unseen);
@@ -174,6 +182,21 @@ export class ObjectOrigins {
       `${path} may be a copy of ${source.path}, so it is unclear which of the fields that the schema leaves out belong to it; move or change the object itself, or let the schema keep the fields, as z.looseObject does`,
     );
   }
+
+  /** An object with so many fields equal to those of `next` has one of its rarest values. */
+  #candidates(next: Fields, equalCountMin: number): readonly Origin[] {
+    if (equalCountMin === 0) return this.#copied;
+    const lists = fieldTexts(next).map((text) => this.#copiedWith.get(text) ?? []);
+    return lists
+      .sort((a, b) => a.length - b.length)
+      .slice(0, lists.length - equalCountMin + 1)
+      .flat();
+  }
+}
+
+/** Equal fields have equal texts. */
+function fieldTexts(object: Fields): string[] {
+  return Object.entries(object).map(([name, value]) => `${name}:${typeof value === "object" ? "" : String(value)}`);
 }
 
 function unseenFields(origin: Origin | undefined): [string, unknown][] {

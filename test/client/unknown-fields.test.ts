@@ -88,6 +88,18 @@ test("the function of update gets ordinary values", async () => {
   expect(await db.bucket("b").get("plain")).toEqual({ live: { ...vienna, city: "Wien" }, n: 0 });
 });
 
+test("each entry of a record keeps its fields when all are copied, and a copy of another entry is refused", async () => {
+  const entry = (n, visits) => [`p${n}`, { city: `c${n}`, visits, zip: n }];
+  const all = (more) => Object.fromEntries(Array.from({ length: 300 }, (_, n) => entry(n, (n % 3) + more)));
+  await db.bucket("b").put("record", all(0));
+  const record = db.bucket("b", { schema: z.record(z.string(), Place) });
+  const copied = (old, copy) => Object.fromEntries(Object.entries(old).map(([name, one]) => [name, copy(one)]));
+  await record.update("record", (old) => copied(old, (one) => ({ ...one, visits: one.visits + 1 })));
+  expect(await db.bucket("b").get("record")).toEqual(all(1));
+  const change = (old) => ({ ...copied(old, (one) => ({ ...one })), p0: { ...old.p299, visits: 7 } });
+  await expect(record.update("record", change)).rejects.toThrow("$.p0 may be a copy of $.p299");
+});
+
 test("migrate moves and copies objects with their unknown fields", async () => {
   await db.bucket("b").put("migrated", BOTH);
   const change = ({ live, draft }) => ({ live: { ...draft }, draft: live, list: [live, draft] });
