@@ -3,7 +3,7 @@ import { Database as Sqlite } from "bun:sqlite";
 import { join } from "node:path";
 import { connect, open } from "../../src/embedded.ts";
 import type { ClusterShape } from "../../test/process/test-cluster.ts";
-import { CLIENTS, LOAD_NAMES, type LoadName, ShopLoads } from "../shop/loads.ts";
+import { CLIENTS, LOAD_NAMES, type LoadName, SHOP_SIZE, ShopLoads } from "../shop/loads.ts";
 import { openPostgresShop, openSqliteShop } from "../shop/sql-shop.ts";
 import { openTypedShop } from "../shop/typed-shop.ts";
 import { forSeconds } from "../support/application-loads.ts";
@@ -12,7 +12,7 @@ import { processorMicros, scratchDirectory, untilIdle } from "../support/process
 import { startNodes } from "../support/servers.ts";
 import type { Turn } from "../support/turns.ts";
 import { measureRates } from "./rates.ts";
-import type { Plan, Row, Suite } from "./row.ts";
+import { type Plan, type Row, type Suite, scaled } from "./row.ts";
 
 interface ShopRow extends Row {
   readonly load: LoadName;
@@ -86,20 +86,23 @@ async function startServers(plan: Plan, started: AsyncDisposableStack, shape?: P
   const nodes = started.use(await startNodes({ ...shape, flags: [...(shape?.flags ?? []), ...plan.nodeFlags] }));
   const addresses = nodes.ports.map((port) => `127.0.0.1:${port}`);
   const db = started.use(await connect({ nodes: addresses, timeoutMs: TIMEOUT_MS }));
-  const own = { name: nodes.name, pids: nodes.pids, loads: new ShopLoads(await openTypedShop(db, shape && {})) };
+  const size = scaled(SHOP_SIZE, plan);
+  const loads = new ShopLoads(await openTypedShop(db, shape && {}, size), size);
+  const own = { name: nodes.name, pids: nodes.pids, loads };
   if (!plan.peers.has("postgres")) return [own];
   const { name, pids, sql } = started.use(await startPostgres(CLIENTS, addresses.length - 1));
-  return [own, { name, pids, loads: new ShopLoads(await openPostgresShop(sql)) }];
+  return [own, { name, pids, loads: new ShopLoads(await openPostgresShop(sql, size), size) }];
 }
 
 async function openEmbedded(plan: Plan, started: AsyncDisposableStack): Promise<Side[]> {
   const { path } = started.use(scratchDirectory());
   const pids = [process.pid];
   const db = started.use(await open({ path: join(path, "envelopedb"), timeoutMs: TIMEOUT_MS }));
-  const own = { name: "EnvelopeDB", pids, loads: new ShopLoads(await openTypedShop(db)) };
+  const size = scaled(SHOP_SIZE, plan);
+  const own = { name: "EnvelopeDB", pids, loads: new ShopLoads(await openTypedShop(db, undefined, size), size) };
   if (!plan.peers.has("sqlite")) return [own];
   const sqlite = started.use(new Sqlite(join(path, "sqlite")));
-  return [own, { name: "sqlite", pids, loads: new ShopLoads(await openSqliteShop(sqlite)) }];
+  return [own, { name: "sqlite", pids, loads: new ShopLoads(await openSqliteShop(sqlite, size), size) }];
 }
 
 /** The turn ends after the background work of its load, which would otherwise slow down the other side. */

@@ -19,13 +19,16 @@ export const PAUSES_MAX = 20;
 const THREADS_MAX = 4;
 /** A probe takes no further sample once it has lasted as long as a turn. */
 const SAMPLES_MAX = 5;
-/** The sort is native code, so its time does not depend on the compiler. A sample lasts several time slices. */
+/** A sample lasts several time slices. Turns of a few milliseconds only try the rows out, and get a single sort. */
+const SORTS_MAX = 6;
+const TURN_MS_PER_SORT = 20;
+/** The sort is native code, so its time does not depend on the compiler. */
 const WORK = `const { parentPort } = require("node:worker_threads");
 const unsorted = Uint32Array.from({ length: 200_000 }, (_, i) => Math.imul(i * i, 0x9e3779b1));
 const numbers = new Uint32Array(unsorted.length);
-parentPort.on("message", () => {
+parentPort.on("message", (sortCount) => {
   const startMs = performance.now();
-  for (let i = 0; i < 6; i++) {
+  for (let i = 0; i < sortCount; i++) {
     numbers.set(unsorted);
     numbers.sort();
   }
@@ -103,8 +106,9 @@ export class SpeedCheck {
 export function thisMachine(turnMs: number): Machine {
   const threadCount = Math.min(THREADS_MAX, availableParallelism());
   const threads = Array.from({ length: threadCount }, () => new Worker(WORK, { eval: true }));
+  const sortCount = Math.min(SORTS_MAX, Math.ceil(turnMs / TURN_MS_PER_SORT));
   const timeOn = async (thread: Worker): Promise<number> => {
-    thread.postMessage(null);
+    thread.postMessage(sortCount);
     return (await once(thread, "message"))[0];
   };
   return {

@@ -2,15 +2,14 @@
 import type { Continues } from "../support/application-loads.ts";
 
 export const CLIENTS = 32;
-export const ACCOUNTS = 10_000;
 export const BRANCHES = 10;
 export const PRODUCTS = 1_000;
 export const PAGE_ORDERS = 20;
 export const FIRST_BALANCE = 1_000;
 export const FIRST_STOCK = 1_000_000_000;
 export const PRICE = 5;
-const CUSTOMERS = 500;
-const FIRST_ORDER_COUNT = PAGE_ORDERS * CUSTOMERS;
+/** The size of a shop is the number of its accounts, and also of its first orders. It is a multiple of a page. */
+export const SHOP_SIZE = 10_000;
 
 export interface Order {
   readonly customer: number;
@@ -55,30 +54,34 @@ export function numbersBelow(count: number): number[] {
 }
 
 /** The orders with which a shop opens: one page for each customer. */
-export function firstOrders(): Order[] {
-  return numbersBelow(FIRST_ORDER_COUNT).map((at) => ({ customer: at % CUSTOMERS, at, product: 1, price: PRICE }));
+export function firstOrders(size: number): Order[] {
+  return numbersBelow(size).map((at) => ({ customer: at % (size / PAGE_ORDERS), at, product: 1, price: PRICE }));
 }
 
 /** All loads of one shop, which nothing else may change. */
 export class ShopLoads {
   readonly #shop: Shop;
-  readonly #expected: Totals = {
-    users: 0,
-    jobs: 0,
-    orders: FIRST_ORDER_COUNT,
-    stock: PRODUCTS * FIRST_STOCK,
-    journalEntries: 0,
-    branchBalance: 0,
-    balance: ACCOUNTS * FIRST_BALANCE,
-    weightedBalance: (FIRST_BALANCE * ACCOUNTS * (ACCOUNTS - 1)) / 2,
-  };
+  readonly #size: number;
+  readonly #expected: Totals;
   /** The number of each customer's newest order. */
-  readonly #newest = numbersBelow(CUSTOMERS).map((customer) => FIRST_ORDER_COUNT - CUSTOMERS + customer);
+  readonly #newest: number[];
   /** The next unused number. All have seven digits or more, so that keys sort like the numbers. */
   #serial = 1_000_000;
 
-  constructor(shop: Shop) {
+  constructor(shop: Shop, size = SHOP_SIZE) {
     this.#shop = shop;
+    this.#size = size;
+    this.#expected = {
+      users: 0,
+      jobs: 0,
+      orders: size,
+      stock: PRODUCTS * FIRST_STOCK,
+      journalEntries: 0,
+      branchBalance: 0,
+      balance: size * FIRST_BALANCE,
+      weightedBalance: (FIRST_BALANCE * size * (size - 1)) / 2,
+    };
+    this.#newest = numbersBelow(size).slice(-size / PAGE_ORDERS);
   }
 
   run(load: LoadName, continues: Continues): Promise<{ count: number; rate: number }> {
@@ -101,7 +104,7 @@ export class ShopLoads {
   }
 
   order(product = pick(PRODUCTS)): unknown {
-    const order = { customer: pick(CUSTOMERS), at: this.#serial++, product };
+    const order = { customer: pick(this.#newest.length), at: this.#serial++, product };
     this.#newest[order.customer] = order.at;
     this.#expected.stock--;
     this.#expected.orders++;
@@ -114,7 +117,7 @@ export class ShopLoads {
   }
 
   bank(): unknown {
-    const account = pick(ACCOUNTS);
+    const account = pick(this.#size);
     this.#expected.balance++;
     this.#expected.weightedBalance += account;
     this.#expected.branchBalance++;
@@ -124,14 +127,14 @@ export class ShopLoads {
 
   /** The lower account comes first, so that a database that locks rows has no deadlocks. */
   transfer(): unknown {
-    const from = pick(ACCOUNTS - 1);
-    const to = from + 1 + pick(ACCOUNTS - 1 - from);
+    const from = pick(this.#size - 1);
+    const to = from + 1 + pick(this.#size - 1 - from);
     this.#expected.weightedBalance += to - from;
     return this.#shop.transfer(from, to);
   }
 
   async page(): Promise<void> {
-    const customer = pick(CUSTOMERS);
+    const customer = pick(this.#newest.length);
     checkPage(await this.#shop.page(customer), customer, this.#newest[customer]);
   }
 }

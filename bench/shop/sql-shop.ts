@@ -1,7 +1,6 @@
 /** The shop in PostgreSQL and in SQLite. Each call of the typed shop is one prepared statement here. */
 import type { Database } from "bun:sqlite";
 import {
-  ACCOUNTS,
   BRANCHES,
   FIRST_BALANCE,
   FIRST_STOCK,
@@ -11,6 +10,7 @@ import {
   PAGE_ORDERS,
   PRICE,
   PRODUCTS,
+  SHOP_SIZE,
   type Shop,
   type Totals,
 } from "./loads.ts";
@@ -55,9 +55,9 @@ const TOTALS: Readonly<Record<keyof Totals, string>> = {
 const PAGE = `select customer, at, product, price from orders where customer = $1 order by at desc limit ${PAGE_ORDERS}`;
 
 /** Transactions have the default isolation and lock their rows, so none is ever repeated. */
-export function openPostgresShop(sql: Bun.SQL): Promise<Shop> {
+export function openPostgresShop(sql: Bun.SQL, size: number): Promise<Shop> {
   const runOn = (connection: Bun.SQL, [text, ...values]: Statement): Promise<Rows> => connection.unsafe(text, values);
-  return openShop({
+  return openShop(size, {
     run: (statement) => runOn(sql, statement),
     transact: (steps) =>
       sql.begin(async (tx) => {
@@ -67,17 +67,17 @@ export function openPostgresShop(sql: Bun.SQL): Promise<Shop> {
   });
 }
 
-export function openSqliteShop(db: Database): Promise<Shop> {
+export function openSqliteShop(db: Database, size = SHOP_SIZE): Promise<Shop> {
   db.run(SQLITE_SETTINGS);
   const run = ([text, ...values]: Statement): Rows => db.query(text).all(...values) as Rows;
   const transact = db.transaction((steps: Steps) => {
     for (let step = steps.next(); !step.done; ) step = steps.next(run(step.value));
   });
-  return openShop({ run, transact, forUpdate: "" });
+  return openShop(size, { run, transact, forUpdate: "" });
 }
 
-async function openShop({ run, transact, forUpdate }: Driver): Promise<Shop> {
-  for (const text of [...SCHEMA, ...firstRows(), "analyze"]) await run([text]);
+async function openShop(size: number, { run, transact, forUpdate }: Driver): Promise<Shop> {
+  for (const text of [...SCHEMA, ...firstRows(size), "analyze"]) await run([text]);
   const readProduct = `select stock, price from products where id = $1${forUpdate}`;
   const readBalance = `select balance from accounts where id = $1${forUpdate}`;
   return {
@@ -95,12 +95,12 @@ async function openShop({ run, transact, forUpdate }: Driver): Promise<Shop> {
   };
 }
 
-function firstRows(): string[] {
+function firstRows(size: number): string[] {
   const rows = {
-    accounts: numbersBelow(ACCOUNTS).map((id) => [id, FIRST_BALANCE]),
+    accounts: numbersBelow(size).map((id) => [id, FIRST_BALANCE]),
     branches: numbersBelow(BRANCHES).map((id) => [id, 0]),
     products: numbersBelow(PRODUCTS).map((id) => [id, FIRST_STOCK, PRICE]),
-    orders: firstOrders().map(({ customer, at, product, price }) => [at, customer, at, product, price]),
+    orders: firstOrders(size).map(({ customer, at, product, price }) => [at, customer, at, product, price]),
   };
   return Object.entries(rows).map(([table, all]) => `insert into ${table} values (${all.join("), (")})`);
 }

@@ -1,7 +1,6 @@
 /** The shop in EnvelopeDB, through the typed client. It takes no lock by itself. */
 import type { Bucket, Database } from "../../src/client.ts";
 import {
-  ACCOUNTS,
   BRANCHES,
   FIRST_BALANCE,
   FIRST_STOCK,
@@ -11,6 +10,7 @@ import {
   PAGE_ORDERS,
   PRICE,
   PRODUCTS,
+  SHOP_SIZE,
   type Shop,
 } from "./loads.ts";
 
@@ -25,8 +25,8 @@ export type Placement = { readonly placement?: "single" };
 const SINGLE: Placement = { placement: "single" };
 
 /** Creates and fills the shop's buckets. */
-export async function openTypedShop(db: Database, placement: Placement = SINGLE): Promise<Shop> {
-  await fill(db, placement);
+export async function openTypedShop(db: Database, placement: Placement = SINGLE, size = SHOP_SIZE): Promise<Shop> {
+  await fill(db, placement, size);
   const mail = db.queue<{ at: number }>("mail");
   const orders = db.bucket<Order>("orders");
   return {
@@ -81,16 +81,16 @@ export async function pageOf(orders: Pick<Bucket<Order>, "find">, customer: numb
   return found.entries.map(({ value }) => value);
 }
 
-async function fill(db: Database, placement: Placement): Promise<void> {
+async function fill(db: Database, placement: Placement, size: number): Promise<void> {
   for (const name of ["accounts", "branches", "journal", "products", "users"]) await db.buckets.create(name, placement);
   await db.bucket("users").indexes.create("byEmail", { fields: { email: "string" }, unique: true });
   await createOrders(db, placement);
   const putAll = (name: string, values: readonly unknown[]): Promise<unknown> =>
     db.bucket(name).putMany(values.map((value, id) => [`${id}`, value]));
-  await putAll("accounts", numbersBelow(ACCOUNTS).fill(FIRST_BALANCE));
+  await putAll("accounts", numbersBelow(size).fill(FIRST_BALANCE));
   await putAll("branches", numbersBelow(BRANCHES).fill(0));
   await putAll("products", new Array(PRODUCTS).fill({ stock: FIRST_STOCK, price: PRICE }));
-  await putAll("orders", firstOrders());
+  await putAll("orders", firstOrders(size));
 }
 
 async function sumOf<T>(bucket: Bucket<T>, term: (value: T, id: number) => number): Promise<number> {

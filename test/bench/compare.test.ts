@@ -181,8 +181,10 @@ describe("the commands", () => {
     expect([run.code, run.out.match(/^\| queue-\S+ .*\/s/gm)?.length]).toEqual([0, 4]);
   });
 
+  const SMALL = "--scale 0.001 --seconds 0.01 --rounds 1";
+
   async function expectShopRows(names: readonly string[], peer: string, label: string): Promise<void> {
-    const rows = await rowsOf(`compare --only ${names.join()} --peers ${peer} --seconds 0.01 --rounds 1`);
+    const rows = await rowsOf(`compare --only ${names.join()} --peers ${peer} ${SMALL}`);
     expect(rows).toEqual(
       names.map((name) => expect.stringMatching(new RegExp(`^\\| ${name} .* k/s +\\| ${label}.*: .* k/s`))),
     );
@@ -195,7 +197,6 @@ describe("the commands", () => {
   test("compare runs the shop embedded, beside SQLite", () =>
     expectShopRows(["signup-embedded", "sale-embedded", "transfer-embedded"], "sqlite", "sqlite"));
 
-  const SMALL = "--scale 0.001 --seconds 0.01 --rounds 1";
   const timed = (name: string, peer: string) =>
     expect.stringMatching(new RegExp(`^\\| ${name} +\\| [\\d.,]+ [mµ]s +\\| ${peer}.*: [\\d.,]+ [mµ]s`));
 
