@@ -2,9 +2,26 @@
 import { expect } from "bun:test";
 import { type Reply, replyText } from "../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../src/cli/resp/resp-client.ts";
+import { SCALE } from "../scale.ts";
 import { until } from "../until.ts";
 
-export const VALUE_BYTES = 32 * 1024;
+/**
+ * Below the full scale, every size of these tests is a quarter as large. A disk then takes as many records, segments
+ * and tables, with a quarter of the bytes.
+ */
+export const SIZE_UNIT = (SCALE === "full" ? 1024 : 256) * 1024;
+export const VALUE_BYTES = SIZE_UNIT / 32;
+/** The flags of nodes on small disks. The records are long enough to stay in the log. */
+export const SMALL_FILES = Object.entries({
+  segment: SIZE_UNIT,
+  memtable: SIZE_UNIT,
+  table: SIZE_UNIT,
+  level: 4 * SIZE_UNIT,
+  replay: 4 * SIZE_UNIT,
+  "separate-value": VALUE_BYTES / 2,
+})
+  .flatMap(([name, byteCount]) => [`--${name}-bytes`, String(byteCount)])
+  .concat("--value-bytes-max", String(2 * VALUE_BYTES));
 const WRITES_TOGETHER = 8;
 const READS_TOGETHER = 32;
 /** After the first refusal: it stays full, whatever flushes and compactions give back meanwhile. */

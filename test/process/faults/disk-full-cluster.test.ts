@@ -1,21 +1,17 @@
 /** Three nodes whose disks have all been filled, by writes alone: they keep answering reads, whichever node leads. */
 import { afterEach, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
-import { MIB, SmallDisk, whyNoSmallDisk } from "./small-disk.ts";
+import { SmallDisk, whyNoSmallDisk } from "./small-disk.ts";
 import { TestCluster } from "../test-cluster.ts";
-import { WrittenRecords } from "../written-records.ts";
+import { SIZE_UNIT, SMALL_FILES, WrittenRecords } from "../written-records.ts";
 import { atFullScale } from "../../scale.ts";
 
 setDefaultTimeout(300_000);
 
 const NODES = [0, 1, 2];
-const DISK_BYTES = 32 * MIB;
-const FILLER_BYTES = 8 * MIB;
-const FLAGS = [
-  ...["--segment-bytes", "1MiB", "--value-bytes-max", "64KiB", "--memtable-bytes", "1MiB"],
-  ...["--table-bytes", "1MiB", "--level-bytes", "4MiB", "--replay-bytes", "4MiB"],
-  ...["--request-timeout-ms", "2000"],
-];
+const DISK_BYTES = 32 * SIZE_UNIT;
+const FILLER_BYTES = 8 * SIZE_UNIT;
+const FLAGS = [...SMALL_FILES, "--request-timeout-ms", "2000"];
 /** Of the records that are read back after each change of leader. */
 const SAMPLE = 7;
 

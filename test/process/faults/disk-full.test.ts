@@ -4,21 +4,17 @@
  */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { MIB, SmallDisk, whyNoSmallDisk } from "./small-disk.ts";
+import { SmallDisk, whyNoSmallDisk } from "./small-disk.ts";
 import { TestCluster } from "../test-cluster.ts";
-import { VALUE_BYTES, WrittenRecords } from "../written-records.ts";
+import { SIZE_UNIT, SMALL_FILES, VALUE_BYTES, WrittenRecords } from "../written-records.ts";
 import { SCALE } from "../../scale.ts";
 
 const PAGE_BYTES = 4096;
-const DISK_BYTES = (SCALE === "full" ? 48 : 36) * MIB;
-const FILLER_BYTES = 6 * MIB;
+const DISK_BYTES = (SCALE === "full" ? 48 : 36) * SIZE_UNIT;
+const FILLER_BYTES = 6 * SIZE_UNIT;
 const FILLERS = 2;
 /** The node with the small disk. */
 const SMALL = 1;
-const FLAGS = [
-  ...["--segment-bytes", "1MiB", "--value-bytes-max", "64KiB", "--memtable-bytes", "1MiB"],
-  ...["--table-bytes", "1MiB", "--level-bytes", "4MiB", "--replay-bytes", "4MiB"],
-];
 
 const reasonToSkip = whyNoSmallDisk();
 const mounted = describe.skipIf(reasonToSkip !== null);
@@ -40,7 +36,7 @@ afterEach(async () => {
 
 mounted(`a full disk${reasonToSkip === null ? "" : ` (skipped: ${reasonToSkip})`}`, () => {
   test("refuses writes, answers reads, loses nothing, and takes writes again when there is room", async () => {
-    const running = await TestCluster.start({ nodes: 1, shards: 1, workers: 1, flags: FLAGS, under: disk.path });
+    const running = await TestCluster.start({ nodes: 1, shards: 1, workers: 1, flags: SMALL_FILES, under: disk.path });
     cluster = running;
     const client = await running.client([0]);
     const records = new WrittenRecords(client);
@@ -65,7 +61,7 @@ mounted(`a full disk${reasonToSkip === null ? "" : ` (skipped: ${reasonToSkip})`
   });
 
   test("does not keep a node from starting, with everything that was acknowledged", async () => {
-    const running = await TestCluster.start({ nodes: 1, shards: 1, workers: 1, flags: FLAGS, under: disk.path });
+    const running = await TestCluster.start({ nodes: 1, shards: 1, workers: 1, flags: SMALL_FILES, under: disk.path });
     cluster = running;
     const records = new WrittenRecords(await running.client([0]));
     await records.fill();
@@ -137,7 +133,7 @@ mounted("one full disk of three", () => {
 /** Three nodes, of which one has its data on the small disk. */
 async function clusterWithSmallDisk(leader: number): Promise<TestCluster> {
   const dataElsewhere = new Map([[SMALL, join(disk.path, "data")]]);
-  const running = await TestCluster.start({ nodes: 3, shards: 1, workers: 1, flags: FLAGS, dataElsewhere });
+  const running = await TestCluster.start({ nodes: 3, shards: 1, workers: 1, flags: SMALL_FILES, dataElsewhere });
   cluster = running;
   await running.handOver(leader);
   return running;
