@@ -69,7 +69,7 @@ async function connect(port: number, bucket: number): Promise<(commands: string[
 
 /**
  * The command of each set-up, its shards, and the number of its bucket. Set-ups share a cluster, so each has buckets of
- * its own: that one, the next one for COPY, and two more if it has changes.
+ * its own: that one, and the next one for COPY.
  */
 const SET_UPS: [string, string, number, number][] = [
   ["a plain bucket", "PING", 1, 0],
@@ -113,13 +113,21 @@ async function watchOf(db: Database, name: string): Promise<() => Promise<unknow
   };
 }
 
-/** Sends each command, or each MULTI with its commands, when the one before is answered. */
-async function sendSingly(peer: RespPeer, commands: readonly string[]): Promise<void> {
+/**
+ * Sends each command, or each MULTI with its commands, when the one before is answered, and returns the changes. A
+ * database in memory takes them, because a cluster would need a commit for each.
+ */
+async function changesOneByOne(commands: readonly string[], bucket: number): Promise<unknown> {
+  await using server = await serve({ shards: 1, ...LONG_OPEN_TIMEOUTS });
+  using peer = new RespPeer(Number(server.address.split(":")[1]));
+  for (const step of [`BUCKET ALTER ${bucket} CHANGES 1h`, `SELECT ${bucket}`]) expect(await peer.ask(step)).toBe("OK");
+  const changes = await watchOf(server.database, `${bucket}`);
   for (let first = 0; first < commands.length; ) {
     const end = 1 + (commands[first] === "MULTI" ? commands.indexOf("EXEC", first) : first);
     await peer.ask(...commands.slice(first, end));
     first = end;
   }
+  return await changes();
 }
 
 describe.skipIf(REDIS_SERVER === null).each([...CASES_BY_CLUSTER])("%s", (_, cases) => {
@@ -139,27 +147,24 @@ describe.skipIf(REDIS_SERVER === null).each([...CASES_BY_CLUSTER])("%s", (_, cas
       const redis = await startRedis();
       onTestFinished(() => redis.stop());
       const port = cluster.clientPorts[((await cluster.leader()) + distance) % nodes]!;
-      using singly = new RespPeer(port);
+      using admin = new RespPeer(port);
       await using db = await connectClient({ nodes: cluster.targets.split(","), ...LONG_CONNECT_TIMEOUTS });
-      const hasChanges = command.includes("CHANGES");
-      const other = bucket + 2;
       // The space at the end of CONFIG SET gives it an empty value.
       const steps = ["FLUSHALL", "CONFIG SET notify-keyspace-events ", command];
-      if (hasChanges) steps.push(`BUCKET ALTER ${other} CHANGES 1h`, `SELECT ${other}`);
-      for (const step of steps) expect(await singly.ask(step), step).toMatch(/^(OK|PONG)$/);
-      const watches = hasChanges ? [await watchOf(db, `${bucket}`), await watchOf(db, `${other}`)] : [];
+      for (const step of steps) expect(await admin.ask(step), step).toMatch(/^(OK|PONG)$/);
+      const changes = command.includes("CHANGES") ? await watchOf(db, `${bucket}`) : null;
+      const sent: string[][] = [];
       const [ours, theirs] = [await connect(port, bucket), await connect(redis.port, bucket)];
       const count = setUp === SET_UPS[0][0] ? PIPELINES : Math.ceil(PIPELINES / 2);
       for (let seed = FIRST_SEED; seed < FIRST_SEED + count; seed++) {
         const random = new Random(seed);
-        const drawn = pipelineOf(random);
-        const commands = redirected(drawn, bucket, "news");
+        const commands = redirected(pipelineOf(random), bucket);
         const cut = random.between(1, commands.length);
         expect(await ours(commands, cut), `seed ${seed}`).toEqual(await theirs(commands, cut));
-        // The watch beside the pipelines must see the writes that the same commands make one by one.
-        if (hasChanges) await sendSingly(singly, redirected(drawn, other, "other"));
+        sent.push(commands);
       }
-      if (hasChanges) expect(await watches[0]()).toEqual(await watches[1]());
+      // The watch beside the pipelines must see the writes that the same commands make one by one.
+      if (changes !== null) expect(await changes()).toEqual(await changesOneByOne(sent.flat(), bucket));
     },
     // Thousands of commands wait for three nodes, one after the other.
     600_000,
@@ -183,11 +188,8 @@ test("indexes follow the scripts of a pipeline that rewrite a few keys of severa
     expect(await bucket.indexes.verify(name), name).toMatchObject({ ok: true, entries: 4 });
 });
 
-function redirected(commands: readonly string[], bucket: number, channel: string): string[] {
+function redirected(commands: readonly string[], bucket: number): string[] {
   return commands.map((command) =>
-    command
-      .replace("SELECT 0", `SELECT ${bucket}`)
-      .replace(" DB 1", ` DB ${bucket + 1}`)
-      .replace("PUBLISH news", `PUBLISH ${channel}`),
+    command.replace("SELECT 0", `SELECT ${bucket}`).replace(" DB 1", ` DB ${bucket + 1}`),
   );
 }

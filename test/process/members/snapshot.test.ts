@@ -77,13 +77,16 @@ for (const workers of [...atFullScale(0), 1]) {
 
 test("over a narrow link a snapshot takes its time, and the leader stays", async () => {
   // A pause of the machine must not cause an election. lagging-members.long.test.ts simulates short timeouts.
-  const flags = [...FLAGS, "--election-ms", "10000"];
-  const running = await TestCluster.start({ nodes: 3, shards: 1, workers: 1, flags, linked: true });
+  const [leader, away] = [0, 2];
+  const patient = new Set([0, 1]);
+  const flagsOf = (node: number) => (patient.has(node) ? ["--election-ms", "10000"] : []);
+  // Until it leaves, one node has the usual timeout, so that the first election begins soon.
+  const running = await TestCluster.start({ nodes: 3, shards: 1, workers: 1, flags: FLAGS, flagsOf, linked: true });
   cluster = running;
-  const leader = await running.leader();
-  const away = running.nodes.find((node) => node !== leader)!;
+  await running.handOver(leader);
   const client = await running.client([leader]);
   await running.kill(away);
+  patient.add(away);
   await write(client, 0, 1000);
   await client.command("FLUSH");
   await write(client, 1000, 100);
@@ -97,6 +100,7 @@ test("over a narrow link a snapshot takes its time, and the leader stays", async
   expect([after?.shards[0]?.role, after?.shards[0]?.term]).toEqual(["leader", before?.shards[0]?.term]);
   expect(readdirSync(join(running.dataOf(away), "shard-0000"))).toContain("generation-00000001");
   client.close();
+  running.links.heal();
   const there = await running.client([away]);
   await expectAll(there, 1150);
   there.close();
