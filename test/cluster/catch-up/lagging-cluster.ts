@@ -9,6 +9,7 @@ export class LaggingCluster extends DistantCluster {
   readonly late = this.followers[0];
   writtenBytes = 0;
   #writeCount = 0;
+  readonly #searches = new Map();
 
   #awaitSoleLeader() {
     this.until(() => this.leader?.lanes.every(({ group }) => group.accepting));
@@ -51,8 +52,13 @@ export class LaggingCluster extends DistantCluster {
     return this.lags.map((lag) => lag?.cause);
   }
 
+  /** A wait calls this after each step of the simulation, so each line is searched only once. */
   linesOf(node, words) {
-    return this.lines.filter((line) => line.includes(` ${node.name} `) && line.includes(words));
+    const search = this.#searches.getOrInsert(`${node.name} ${words}`, { readCount: 0, found: [] });
+    for (const line of this.lines.slice(search.readCount))
+      if (line.includes(` ${node.name} `) && line.includes(words)) search.found.push(line);
+    search.readCount = this.lines.length;
+    return [...search.found];
   }
 }
 

@@ -14,7 +14,8 @@ function behind(before, after = before) {
   const { first, late } = cluster;
   const ref = first.coordinator.buckets.ref("0");
   const names = Array.from({ length: 4000 }, (_, i) => `k${i}`);
-  const keys = Map.groupBy(names, (name) => new TokenTable().shardOf(ref, utf8(name), 0, name.length));
+  const tokens = new TokenTable();
+  const keys = Map.groupBy(names, (name) => tokens.shardOf(ref, utf8(name), 0, name.length));
   const fill = (counts) => {
     const chosen = counts.flatMap((count, shard) => keys.get(shard).slice(0, count));
     for (const [i, key] of chosen.entries()) cluster.send(first, setting(key, VALUE_BYTES), 5 * i);
