@@ -30,7 +30,7 @@ export function checkMembers(run: Run, buckets: readonly SavedBucket[], needsAll
     const replaced = ring.buckets.map(({ name }) => name).filter((name) => buckets.some((one) => one.name === name));
     if (replaced.length === 0) return;
     const problem = `${silence}, which cannot confirm the replacement of ${replaced.join(", ")}`;
-    if (needsAll) throw refusal(`${problem} and may lose later writes (--no-confirmed accepts that)`);
+    if (needsAll) throw refusal(`${problem} and may lose later writes (--unconfirmed accepts that)`);
     run.task.progress.note(`warning: ${problem}. ${UNCONFIRMED_RISK}`);
   });
 }

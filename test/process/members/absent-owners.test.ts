@@ -40,12 +40,12 @@ test("restore, FLUSHALL, DROP and doctor name a node that is cut off", async () 
   await untilConnected(0, 2);
 
   const restore = (...flags) => tool(0, "restore", backups, "--replace", ...flags);
-  for (const flags of [["--no-confirmed"], ["--bucket", "a"], ["--bucket", "a", "--confirmed"]]) {
+  for (const flags of [["--unconfirmed"], ["--bucket", "a"], ["--bucket", "a", "--confirmed", "--unconfirmed"]]) {
     const { code, err } = await restore(...flags, "--give-up-after", "1s");
     expect([code > 0, err]).toEqual([true, expect.stringMatching(/n3.*nothing was restored/)]);
     expect(await last(0, "USE a", "GET k")).toBe("later");
   }
-  expect(await restore("--bucket", "a", "--no-confirmed")).toEqual({
+  expect(await restore("--bucket", "a", "--unconfirmed")).toEqual({
     code: 0,
     err: expect.stringMatching(/warning.*n3/),
     out: expect.stringMatching(/n3 has not confirmed.*lost/),
