@@ -48,7 +48,7 @@ export function answerMoveRead(store: VersionStore, read: ReadOf<"move">, nowMs:
   store.undecided.checkBucket(isOfPages ? pageSpaceOf(bucket) : bucket);
   if (tokens.pointsPerShard !== pointsPerShard) tokens = new TokenTable(pointsPerShard);
   const walk = new RoundWalk(store, read);
-  const next = isOfPages ? walk.pages() : walk.keys();
+  const next = isOfPages ? store.tree.verifying(() => walk.pages()) : walk.keys();
   return { kind: "bytes", bytes: encodeWhole(MOVED_PAGE, { batches: walk.batches.list(), next }) };
 }
 

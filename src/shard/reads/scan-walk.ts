@@ -93,6 +93,7 @@ export class ScanWalk {
       const isWhole = this.#gather();
       if (isWhole === null) {
         if (this.#request.asOf === null) this.#held ??= this.#store.holdReadPoint();
+        iterator.rest();
         return null;
       }
       iterator[Symbol.dispose]();

@@ -43,7 +43,8 @@ export class ShardIterator implements Disposable {
   readonly #ended: () => void;
   #cursor: TwoWayCursor & Disposable;
   readonly #gaps: GapWalk;
-  #state: StoreState;
+  /** Null if the next move needs a new cursor, whatever the state of the store. */
+  #state: StoreState | null;
   #isForward = true;
   #isDisposed = false;
   /** The current key, or the last one passed. */
@@ -149,6 +150,11 @@ export class ShardIterator implements Disposable {
     this.#findVisibleBack();
   }
 
+  /** Makes the next move verify its blocks again. The kernel may read a mapped page anew while the iterator rests. */
+  rest(): void {
+    this.#state = null;
+  }
+
   /** Continues a paused move. */
   resume(): void {
     assert(this.isPaused, "only a paused move is resumed");
@@ -174,7 +180,7 @@ export class ShardIterator implements Disposable {
   /** True if the store has changed: there is a new cursor without a position. Throws HISTORY_GONE. */
   #refresh(): boolean {
     assert(!this.#isDisposed, "an iterator is moved until it is disposed");
-    if (this.#store.isAsOf(this.#state)) return false;
+    if (this.#state !== null && this.#store.isAsOf(this.#state)) return false;
     this.#store.readPoints.check(this.#at.stamp, this.#store.lastStamp);
     this.#cursor[Symbol.dispose]();
     this.#store.undecided.checkBucket(this.#range.bucket);
