@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { replyText, textsOf } from "../../../src/cli/resp/reply.ts";
 import { runMain } from "../../cli/run-main.ts";
 import { MAIN } from "../../program.ts";
+import { BinaryClient } from "../../server/binary/binary-client.ts";
 import { until } from "../../until.ts";
 import { isInHistory, type OldBuild, PREVIOUS_RELEASE, unpackBuild } from "../old-build.ts";
 import { TestCluster } from "../test-cluster.ts";
@@ -18,11 +19,20 @@ beforeAll(() => {
 afterEach(() => cluster?.stop());
 afterAll(() => build?.[Symbol.dispose]());
 
-test.skipIf(!hasRelease)("a node of the previous release accepts our join and our hello", async () => {
+test.skipIf(!hasRelease)("a node of the previous release accepts our join and our hello, and asks us", async () => {
   cluster = await TestCluster.start({ nodes: 2, founders: 1, shards: 1, workers: 0, program: build.main });
   await cluster.restart(1, MAIN);
   await until(async () => (await cluster.status(0))?.members.filter(({ connected }) => connected).length === 2);
   expect((await cluster.status(1))?.members).toHaveLength(2);
+
+  // That release also serves clients without `takesMissing`, and forwards their queries in an older form.
+  using client = await cluster.client([0]);
+  await client.command("SET", "k", "{}");
+  await cluster.handOver(1);
+  const binary = await BinaryClient.open(cluster.clientPorts[0]);
+  const found = await binary.call({ type: "find", deadlineMs: 10_000, bucket: "0", options: "{}", prefixes: [] });
+  binary.close();
+  expect(found).toMatchObject({ type: "found", entries: [expect.anything()] });
 });
 
 test.skipIf(!hasRelease)(
