@@ -119,11 +119,11 @@ function list(client: ConnectedClient, request: RequestArguments): void {
   });
 }
 
-/** The documents go first, so that the command can be repeated after a failure. */
 function deletesDocuments(request: RequestArguments): boolean {
   return request.count === 3 && request.word(2) === "dd";
 }
 
+/** The documents go first, so that the command can be repeated after a failure. */
 function drop(client: ConnectedClient, request: RequestArguments): void {
   const name = request.text(1);
   const deletes = deletesDocuments(request);
