@@ -1,9 +1,10 @@
 /**
  * Gives each object in the result of an update the stored fields that the schema has left out of it.
  *
- * An object that the function has got is known by its identity, wherever it ends up. A new object, such as
- * `{ ...old.live, city }`, succeeds the one that was in its place. But it may be a copy of another object, which its
- * values alone cannot show. So getters note which objects the function reads, and a possible copy is refused.
+ * An object that the function has got is known by its identity, wherever it ends up. If it could be confused with
+ * another, it has a symbol as a tag, which a spread such as `{ ...old.live, city }` copies. Any other new object
+ * succeeds the one that was in its place. But it may be a deep copy of another object, which its values alone cannot
+ * show. So getters note which objects the function reads, and a possible copy is refused.
  */
 import { isDeepStrictEqual } from "node:util";
 import { InvalidArgumentError } from "./errors.ts";
@@ -23,7 +24,7 @@ interface Origin {
   readonly parts: Map<string | number, Origin>;
   /** The fields that the function has not read. It is empty if they are not watched. */
   readonly unread: Set<string>;
-  /** Whether the result contains the object itself. */
+  /** Whether the result contains the object itself, or a spread with its tag. */
   isKept: boolean;
   /** Whether the result contains the object, or a new one in its place. */
   isPresent: boolean;
@@ -31,8 +32,9 @@ interface Origin {
 
 export class ObjectOrigins {
   readonly #root: Origin | undefined;
-  /** By the objects that the function gets. */
+  /** By the objects that the function gets, and later also by their spreads. */
   readonly #origins = new Map<unknown, Origin>();
+  readonly #tags = new Map<symbol, Origin>();
   readonly #unwatchers: (() => void)[] = [];
   /** The objects of which the function has read every field. */
   #copied: Origin[] = [];
@@ -46,8 +48,13 @@ export class ObjectOrigins {
 
   /** Call this before the function gets the value. */
   watch(): this {
-    if ([...(this.#root?.parts.values() ?? [])].some(({ isPartial }) => isPartial))
-      for (const [object, { unread }] of this.#origins) if (isPlain(object)) this.#watch(object, unread);
+    if (![...(this.#root?.parts.values() ?? [])].some(({ isPartial }) => isPartial)) return this;
+    const confusing = confusingNames(this.#origins.values());
+    for (const [object, origin] of this.#origins) {
+      if (!isPlain(object)) continue;
+      if (Object.keys(object).some((name) => confusing.has(name))) this.#tag(object, origin);
+      this.#watch(object, origin.unread);
+    }
     return this;
   }
 
@@ -63,9 +70,7 @@ export class ObjectOrigins {
       }
     const formers = new Map([[result, this.#root]]);
     for (const [object, former] of formers) {
-      const own = this.#origins.get(object);
-      const origin = own ?? former;
-      if (own !== undefined) own.isKept = true;
+      const origin = this.#untag(object) ?? former;
       if (origin !== undefined) origin.isPresent = true;
       for (const [name, part] of partsOf(object))
         if (typeof part === "object" && part !== null) formers.set(part, origin?.parts.get(name));
@@ -100,6 +105,26 @@ export class ObjectOrigins {
       const found = this.#add(values.get(name), olds.get(name), part, pathOf(path, name));
       if (found !== undefined) origin.parts.set(name, found);
     }
+    return origin;
+  }
+
+  /** The value of a tag is undefined, which most comparisons ignore. */
+  #tag(object: Fields, origin: Origin): void {
+    const tag = Symbol(`unknown fields of ${origin.path}`);
+    Reflect.set(object, tag, undefined);
+    this.#tags.set(tag, origin);
+    this.#unwatchers.push(() => Reflect.deleteProperty(object, tag));
+  }
+
+  /** Returns the origin of an object of the result, if its identity or its tags tell it. */
+  #untag(object: unknown): Origin | undefined {
+    const tags = isPlain(object) ? Object.getOwnPropertySymbols(object).filter((tag) => this.#tags.has(tag)) : [];
+    for (const tag of tags) Reflect.deleteProperty(object as Fields, tag);
+    const all = [this.#origins.get(object), ...tags.map((tag) => this.#tags.get(tag))].filter((one) => !!one);
+    if (all.length === 0) return undefined;
+    for (const one of all) one.isKept = one.isPresent = true;
+    const origin = all.reduce(spreadOver);
+    this.#origins.set(object, origin);
     return origin;
   }
 
@@ -192,6 +217,26 @@ export class ObjectOrigins {
       .slice(0, lists.length - equalCountMin + 1)
       .flat();
   }
+}
+
+/** The fields that several objects have, which differ in their unseen fields. */
+function confusingNames(origins: Iterable<Origin>): Set<string> {
+  const names = new Set<string>();
+  const firsts = new Map<string, unknown>();
+  for (const origin of origins) {
+    const unseen = unseenFields(origin);
+    for (const name of isPlain(origin.seen) ? Object.keys(origin.seen) : []) {
+      if (!firsts.has(name)) firsts.set(name, unseen);
+      else if (!names.has(name) && !isDeepStrictEqual(firsts.get(name), unseen)) names.add(name);
+    }
+  }
+  return names;
+}
+
+/** The origin of `{ ...first, ...last }`. */
+function spreadOver(first: Origin, last: Origin): Origin {
+  const both = (side: "stored" | "seen"): Fields => ({ ...(first[side] as Fields), ...(last[side] as Fields) });
+  return { ...last, stored: both("stored"), seen: both("seen"), parts: new Map([...first.parts, ...last.parts]) };
 }
 
 /** Equal fields have equal texts. */

@@ -46,12 +46,17 @@ const CHANGES = {
   "a changed array": [{ list: [graz, linz] }, ({ list }) => ({ list: list.slice(1) }), /would erase the parts of \$\.list/],
   "a new object beside a deleted one": [BOTH, (page) => ({ live: structuredClone(page).live, old: { city: "Wels" } }), { live: vienna, old: { city: "Wels" } }],
   "spreads of an object and of an element that looks the same": [{ live: vienna, list: [{ city: "Vienna" }] }, ({ live, list }) => ({ live: { ...live, visits: 1 }, list: list.map((one) => ({ ...one, visits: 2 })) }), { live: { ...vienna, visits: 1 }, list: [{ city: "Vienna", visits: 2 }] }],
-  "a moved copy without one field": [VISITED, ({ draft: { visits, ...rest } }) => ({ live: rest }), COPY],
-  "a changed copy in the place of an object that was read in part": [VISITED, ({ live, draft }) => ({ live: { ...draft, city: live.city + draft.city } }), COPY],
-  "a moved copy": [BOTH, ({ draft }) => ({ live: { ...draft } }), COPY],
-  "a moved and changed copy": [BOTH, ({ draft }) => ({ live: { ...draft, city: draft.city.toUpperCase() } }), COPY],
-  "a copy in a new field": [BOTH, (page) => ({ ...page, old: { ...page.live } }), COPY],
-  "a swap of copies": [BOTH, ({ live, draft }) => ({ live: { ...draft }, draft: { ...live, visits: 1 } }), COPY],
+  "a moved copy without one field": [VISITED, ({ draft: { visits, ...rest } }) => ({ live: rest }), { live: graz }],
+  "a changed copy in the place of an object that was read in part": [VISITED, ({ live, draft }) => ({ live: { ...draft, city: live.city + draft.city } }), { live: { ...graz, city: "ViennaGraz", visits: 1 } }],
+  "a moved copy": [BOTH, ({ draft }) => ({ live: { ...draft } }), { live: graz }],
+  "a moved and changed copy": [BOTH, ({ draft }) => ({ live: { ...draft, city: draft.city.toUpperCase() } }), { live: { ...graz, city: "GRAZ" } }],
+  "a copy in a new field": [BOTH, (page) => ({ ...page, old: { ...page.live } }), { ...BOTH, old: vienna }],
+  "a swap of copies": [BOTH, ({ live, draft }) => ({ live: { ...draft }, draft: { ...live, visits: 1 } }), { live: graz, draft: { ...vienna, visits: 1 } }],
+  "a swap of copies that are both changed": [BOTH, ({ live, draft }) => ({ live: { ...draft, city: "G" }, draft: { ...live, city: "W" } }), { live: { ...graz, city: "G" }, draft: { ...vienna, city: "W" } }],
+  "a spread with a value of another object": [BOTH, ({ live, draft }) => ({ draft, live: { ...live, city: draft.city } }), { ...BOTH, live: { ...vienna, city: "Graz" } }],
+  "a spread of two objects": [{ live: vienna, draft: { city: "Graz" } }, ({ live, draft }) => ({ live: { ...live, ...draft } }), { live: { ...vienna, city: "Graz" } }],
+  "a copy of the only such object": [{ draft: graz }, ({ draft }) => ({ live: { ...draft } }), COPY],
+  "a copy of single fields": [BOTH, ({ draft }) => ({ live: { city: draft.city } }), COPY],
   "a move in a deep copy": [BOTH, (page) => ({ live: structuredClone(page).draft }), COPY],
 };
 
@@ -77,10 +82,15 @@ describe.each([
 });
 
 test("the function of update gets ordinary values", async () => {
+  await db.bucket("b").put("plain", { live: vienna });
+  await db.bucket("b", { schema: Page }).update("plain", (page) => {
+    expect(page).toStrictEqual({ live: { city: "Vienna" }, n: 0 });
+    return page;
+  });
   await db.bucket("b").put("plain", BOTH);
   const known = Page.parse(BOTH);
   await db.bucket("b", { schema: Page }).update("plain", (page) => {
-    expect([page, JSON.stringify(page)]).toStrictEqual([known, JSON.stringify(known)]);
+    expect([page, JSON.stringify(page), Page.parse(page)]).toEqual([known, JSON.stringify(known), known]);
     page.live.city = "Wien";
     delete page.draft;
     return Object.freeze(page);
@@ -96,7 +106,10 @@ test("each entry of a record keeps its fields when all are copied, and a copy of
   const copied = (old, copy) => Object.fromEntries(Object.entries(old).map(([name, one]) => [name, copy(one)]));
   await record.update("record", (old) => copied(old, (one) => ({ ...one, visits: one.visits + 1 })));
   expect(await db.bucket("b").get("record")).toEqual(all(1));
-  const change = (old) => ({ ...copied(old, (one) => ({ ...one })), p0: { ...old.p299, visits: 7 } });
+  const change = (old) => ({
+    ...copied(old, (one) => ({ ...one })),
+    p0: { city: old.p299.city, visits: old.p299.visits },
+  });
   await expect(record.update("record", change)).rejects.toThrow("$.p0 may be a copy of $.p299");
 });
 
