@@ -220,7 +220,9 @@ function best(
   }
   if (found === null || !isLikeRecord) return found;
   const doubt = `row ${found.heads.length} looks like a record, which would not be imported if it were taken for the header`;
-  throw new EnvelopeError("INVALID_ARGUMENT", `${doubt}; ${COLUMNS_ADVICE}. A first row with these names is skipped`);
+  const ifHeader =
+    found.columns.length > 1 ? "A first row with these names is skipped" : "If it is a header, remove it";
+  throw new EnvelopeError("INVALID_ARGUMENT", `${doubt}; ${COLUMNS_ADVICE}. ${ifHeader}`);
 }
 
 /** Whether the rows from a header on have several cells, and most of them as many as it has. */

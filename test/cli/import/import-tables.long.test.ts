@@ -327,6 +327,8 @@ describe("rows and columns that are no data", () => {
     expect(await load(table, "--key u1")).toMatchObject({ code: 1, keys: [], err: containing("--columns") });
     expect((await load(table, "--key id --columns id,name")).keys).toEqual(["u1", "u2"]);
     expect(await load("q1,name\nq2,Bob\n", "--key q1 --columns q1,name")).toMatchObject({ code: 0, keys: ["q2"] });
+    // In a list, a line that equals the name is a record.
+    expect((await load("q1\nq2\n", "--key q1")).err).toContain("remove it");
   });
 
   test("a repeated header is skipped, but not the same word in a list", async () => {
