@@ -3,12 +3,13 @@ import { isRecord } from "../core/given-options.ts";
 import { isJson } from "../core/text/exact-json.ts";
 import { parsePath } from "../core/text/json-path.ts";
 import { may } from "./api.ts";
-import { type Entry, find } from "./find-api.ts";
+import { type Entry, find, type Found } from "./find-api.ts";
 
 export const RELEVANCE = "$relevance";
 const DEPTH_MAX = 8;
 const LISTED_FIELDS_MAX = 20;
 const SAMPLED_VALUES = 100;
+const ADVISED_TEXTS_MAX = 4;
 /** The search for a field that the sample lacks may read all keys, so it has a limit. */
 const SEARCH_MS_MAX = 1_500;
 
@@ -42,9 +43,8 @@ export async function unknownField(
 ): Promise<UnknownField | null> {
   const known = new Set(pathsOf(seen));
   const lacking = (): string[] => fields.filter((field) => field !== RELEVANCE && !known.has(namesOf(field)));
-  if (lacking().length === 0 || !may("read", bucket, null)) return null;
-  // Without a sample, the answer to the user's own request stands.
-  const sample = await find(bucket, "{}", { limit: SAMPLED_VALUES }).catch(() => null);
+  if (lacking().length === 0) return null;
+  const sample = await sampleOf(bucket);
   for (const path of pathsOf(sample?.entries ?? [])) known.add(path);
   if (sample === null || known.size === 0) return null;
   for (const field of lacking()) {
@@ -57,6 +57,11 @@ export async function unknownField(
     return { text, isCertain: exists === false };
   }
   return null;
+}
+
+/** Null if it cannot be read. Then the answer to the user's own request stands. */
+async function sampleOf(bucket: string): Promise<Found | null> {
+  return may("read", bucket, null) ? await find(bucket, "{}", { limit: SAMPLED_VALUES }).catch(() => null) : null;
 }
 
 /** Null if the node cannot tell in time. */
@@ -102,6 +107,56 @@ export function inWordsOfPage(message: string): string {
     )
     .replace(/name (it|one) in the option index/, "choose $1 under “Use index”")
     .replace("With the option scan", "With “Read all keys if no index fits”");
+}
+
+/** The node advises an index without reading values. This corrects its guesses in a text of `inWordsOfPage`. */
+export async function fittedToValues(bucket: string, text: string): Promise<string> {
+  const json = advisedFields(text);
+  if (json === undefined || !isJson(json)) return text;
+  const entries = (await sampleOf(bucket))?.entries ?? [];
+  const values: readonly unknown[] = entries.flatMap(({ value = "" }) => (isJson(value) ? [JSON.parse(value)] : []));
+  if (text.includes(`for example with the fields ${json}`)) {
+    const fields = longestTexts(values, pathsOf(entries)).map((path) => [path, "searchable"]);
+    const example = fields.length === 0 ? 'a text field of the type "searchable"' : `the fields ${fieldsJson(fields)}`;
+    return text.replace(`the fields ${json}`, () => example);
+  }
+  const [hint, guessed] = /, or with "number" or "boolean" if (.*?) has that type/.exec(text) ?? [];
+  if (hint === undefined || guessed === undefined) return text;
+  let isSettled = true;
+  const fields = entriesOf(JSON.parse(json)).map(([path, type]) => {
+    const isGuess = guessed === "the field" || guessed.split(" or ").map(namesOf).includes(namesOf(path));
+    if (!isGuess || type !== "string") return [path, type];
+    const stored = usualType(valuesAt(values, path));
+    isSettled &&= stored !== undefined;
+    return [path, stored ?? type];
+  });
+  return text.replace(json, () => fieldsJson(fields)).replace(hint, () => (isSettled ? "" : hint));
+}
+
+function fieldsJson(fields: readonly (readonly unknown[])[]): string {
+  return `{ ${fields.map((field) => field.map((part) => JSON.stringify(part)).join(": ")).join(", ")} }`;
+}
+
+/** The paths of strings that have the most text. */
+function longestTexts(values: readonly unknown[], paths: readonly string[]): readonly string[] {
+  return [...new Set(paths)]
+    .map((path) => ({ path, found: valuesAt(values, path) }))
+    .filter(({ found }) => usualType(found) === "string")
+    .map(({ path, found }) => ({ path, length: found.filter((one) => typeof one === "string").join("").length }))
+    .sort((a, b) => b.length - a.length)
+    .slice(0, ADVISED_TEXTS_MAX)
+    .map(({ path }) => path);
+}
+
+function valuesAt(values: readonly unknown[], path: string): readonly unknown[] {
+  const steps = parsePath(path) ?? [path];
+  return values.flatMap((value) => steps.reduce((inner, step) => Object(inner)[step], value));
+}
+
+/** The most frequent of the types that an index can have. */
+function usualType(values: readonly unknown[]): string | undefined {
+  const count = (type: string): number => values.filter((value) => typeof value === type).length;
+  return ["string", "number", "boolean"].filter(count).sort((a, b) => count(b) - count(a))[0];
 }
 
 /** The JSON of the fields that a text of `inWordsOfPage` advises. */

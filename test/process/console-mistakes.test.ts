@@ -127,6 +127,84 @@ describe.skipIf(CHROMIUM === null)("mistakes in the console", () => {
     expect((await keysIn(it)).length).toBe(31);
   });
 
+  test("the advice for an index has the types and the text fields of the values", async () => {
+    const item = { status: "active", price: 5, sale: { isOn: true, note: "while stocks last" } };
+    await bucketWith("priced", { a: item, b: item, c: { ...item, price: "on request" } });
+    await using it = await visit("find?bucket=priced");
+    for (const [query, fields] of [
+      [{ Where: '{"status":"active"}', "Order by": "price" }, '{"status":"string","price":"number"}'],
+      [{ Where: "", "Order by": "sale.isOn" }, '{"sale.isOn":"boolean"}'],
+      [{ Search: "stocks", "Order by": "" }, '{"status":"searchable","sale.note":"searchable"}'],
+    ]) {
+      await find(it, query);
+      await it.sees(query.Search ? "$search" : query["Order by"], "[role=alert]");
+      await it.click("Create this index");
+      expect(JSON.parse(await it.dialog.getByLabel("Fields").inputValue())).toEqual(JSON.parse(fields));
+      await it.submit({ Name: `by${fields.length}` });
+      await it.sees(`index by${fields.length}`);
+      expect((await keysIn(it)).length).toBe(3);
+    }
+  });
+
+  test("Find brings its answer into view below many indexes", async () => {
+    await bucketWith("crowded", { a: { n: 1 } });
+    for (const name of "abcdefgh")
+      await node.rest("PUT", `buckets/crowded/indexes/${name}`, { fields: { [name]: "number" } });
+    await using it = await visit("find?bucket=crowded&scan=1");
+    await it.page.locator(row("h")).waitFor();
+    for (const [Where, answer] of [
+      ['{"n": 1}', "[aria-label=Results] .key-name"],
+      ['{"m": 1}', "[role=alert]"],
+    ]) {
+      await it.page.evaluate(() => scrollTo(0, 0));
+      await find(it, { Where });
+      await it.page.locator(answer).waitFor();
+      expect(await isInView(it.page.locator(answer))).toBe(true);
+    }
+  });
+
+  test("Find says that a page has ended for its size", async () => {
+    await bucketWith("large", Object.fromEntries([..."abcdef"].map((key) => [key, "x".repeat(900_000)])));
+    await using it = await visit("find?bucket=large&where={}");
+    await it.page.locator(row("a")).waitFor();
+    expect(await it.page.locator("main").textContent()).toContain("Large values limit this page to 4 rows.");
+    await it.click("Next");
+    await it.page.locator(row("f")).waitFor();
+    expect(await it.page.locator("main").textContent()).not.toContain("Large values");
+    await it.click("Previous");
+    await it.page.locator(row("a")).waitFor();
+  });
+
+  test("Where says that it takes no is(…)", async () => {
+    await using it = await visit("find?bucket=towns");
+    await find(it, { Where: "{ rank: is({ gte: 5 }) }" });
+    expect(await it.page.getByRole("alert").textContent()).toMatch(/^Where: .*without is\(…\)/s);
+  });
+
+  test("an error about two settings of a bucket uses the labels of the form", async () => {
+    await node.rest("POST", "buckets", { name: "records", integrity: "ledger" });
+    await using it = await visit("buckets");
+    const refusal = async (fields: Record<string, string>): Promise<string> => {
+      await it.submit(fields, /needs a|is refused|only a ledger has/);
+      const text = await it.dialog.getByRole("alert").textContent();
+      await it.click("Cancel");
+      return text;
+    };
+    for (const [fields, text] of [
+      [{ Eviction: "lru" }, "Eviction: This setting needs a Size limit or a Key limit"],
+      [
+        { Eviction: "lru", "Key limit": "5", Integrity: "ledger" },
+        "Eviction: This setting is refused, because a ledger",
+      ],
+      [{ Batch: "8" }, "Batch: only a ledger"],
+    ]) {
+      await it.click("New bucket");
+      expect(await refusal({ Name: "refused", ...fields })).toStartWith(text);
+    }
+    await it.click("Settings", row("records"));
+    expect(await refusal({ "Default expiry": "1h" })).toStartWith("Default expiry: This setting is refused");
+  });
+
   test("FT.DROPINDEX with DD runs only after a confirmation", async () => {
     await bucketWith("documents", { a: { n: 1 } });
     await say("documents", "FT.CREATE all ON JSON SCHEMA $.n AS n NUMERIC");

@@ -13,7 +13,17 @@ import { UNCONFIRMED_RISK } from "../../core/reports/quorum-report.ts";
 import { showBytes, showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { link, type PageProps } from "../address.ts";
-import { type Bucket, bucketPath, get, isSpareBucket, listBuckets, may, readablePrefixes, send } from "../api.ts";
+import {
+  ApiError,
+  type Bucket,
+  bucketPath,
+  get,
+  isSpareBucket,
+  listBuckets,
+  may,
+  readablePrefixes,
+  send,
+} from "../api.ts";
 import { hasKeys } from "../key-api.ts";
 import {
   Button,
@@ -55,7 +65,7 @@ export function BucketsPage({ live: { figures } }: PageProps): VNode {
   const isShown = (name: string): boolean => !isSpareBucket(name) || used.includes(name) || Boolean(keysOf(name));
   const [showsSpare, setShowsSpare] = useState(false);
   const create = (form: FormData): Promise<void> =>
-    send("POST", "buckets", { name: newNameIn(form), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
+    sendSettings("POST", "buckets", { name: newNameIn(form), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
   const columns: readonly Column<Bucket>[] = [
     ["Bucket", 7.5, (bucket) => <NameLink text={bucket.name} href={contentLink(bucket)} />],
     ["Kind", 6, (bucket) => <Badge tone={kindOf(bucket) === "plain" ? "plain" : "accent"}>{kindOf(bucket)}</Badge>],
@@ -175,7 +185,7 @@ function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onCha
   );
   const save = async (form: FormData): Promise<void> => {
     const changes = changesIn(form, rows, { ...bucket });
-    if (Object.keys(changes).length > 0) await send("PATCH", path, changes);
+    if (Object.keys(changes).length > 0) await sendSettings("PATCH", path, changes);
     onChange();
   };
   return (
@@ -238,6 +248,20 @@ function SettingFields({ rows, shown }: { readonly rows: readonly BucketSetting[
       ))}
     </div>
   );
+}
+
+/** The node refuses a combination in the names of REST. That becomes an error of the first setting named. */
+async function sendSettings(method: "POST" | "PATCH", path: string, given: Shown): Promise<void> {
+  await send(method, path, given).catch((cause) => {
+    if (!(cause instanceof ApiError) || cause.status !== 400) throw cause;
+    const words = cause.message.replace(/".*"/, "").split(/\W+/);
+    const field = words.find((word) => BUCKET_SETTINGS.some(({ name }) => name === word && name in given));
+    if (field === undefined) throw cause;
+    const text = cause.message
+      .replace(new RegExp(`^(the setting )?${field}`), "This setting")
+      .replace("a quota of bytes or keys", "a Size limit or a Key limit");
+    throw new FieldError(field, text);
+  });
 }
 
 /** Only the fields that were edited, because limits need another right than the other settings. */

@@ -2,7 +2,7 @@
 import { supports } from "../../core/bucket-kinds.ts";
 import { labelOf } from "../key-levels.ts";
 import type { VNode } from "preact";
-import { useMemo, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { showCount, UNKNOWN } from "../../core/text/quantities.ts";
 import { showKey } from "../../core/text/shown-bytes.ts";
 import { visibleJson, visibleText } from "../../core/text/visible-text.ts";
@@ -26,7 +26,15 @@ import {
 } from "../parts/forms.tsx";
 import { Badge, Bar, BoldName, Card, Failure, Name, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
-import { advisedFields, fieldsNamedIn, indexedPaths, inWordsOfPage, RELEVANCE, unknownField } from "../query-fields.ts";
+import {
+  advisedFields,
+  fieldsNamedIn,
+  fittedToValues,
+  indexedPaths,
+  inWordsOfPage,
+  RELEVANCE,
+  unknownField,
+} from "../query-fields.ts";
 import { type Loaded, useLoaded } from "../use-loaded.ts";
 
 /** The first is the default. */
@@ -198,12 +206,12 @@ function progressOf({ state, keysRead, shardsReady, shardCount, error, warning }
 }
 
 /** The text of a field, after a check that it is JSON. An empty field stands for an empty object. */
-function jsonIn(form: FormData, name: string): string {
+function jsonIn(form: FormData, name: string, advice = ""): string {
   const text = textOf(form, name).trim() || "{}";
   try {
     JSON.parse(text);
   } catch (cause) {
-    throw new FieldError(name, `This is not JSON: ${(cause as Error).message}`);
+    throw new FieldError(name, `This is not JSON: ${(cause as Error).message}${advice}`);
   }
   return text;
 }
@@ -225,7 +233,7 @@ function QueryBox({
     const next = {
       bucket,
       search: textOf(form, "search").trim() || undefined,
-      where: jsonIn(form, "where"),
+      where: jsonIn(form, "where", '\nWrite conditions without is(…), as in {"population": {"gte": 50000}}.'),
       orderBy: textOf(form, "orderBy").trim() || undefined,
       index: textOf(form, "index") || undefined,
       reverse: form.has("reverse") ? "1" : undefined,
@@ -299,7 +307,7 @@ async function loadPage({ bucket, address, indexes }: ResultsProps): Promise<Fou
       if (!(cause instanceof ApiError) || cause.status !== 404) throw cause;
       // If another index has the name as an alias, the node's message says so.
       const unknown = await unknownAmong([...chosen, ...indexes], []);
-      const advice = inWordsOfPage(cause.message);
+      const advice = await fittedToValues(bucket, inWordsOfPage(cause.message));
       if (unknown === null) throw new Error(advice);
       throw new Error(unknown.isCertain ? unknown.text : `${unknown.text}\nIf it is right: ${advice}`);
     },
@@ -321,8 +329,16 @@ function Results(props: ResultsProps): VNode {
   const turn = (step: number, place: typeof address): void =>
     go("find", { ...first, page: String(shown + step), ...place });
   const rows = first.rows ?? ROW_COUNTS[0]!;
+  const head = useRef<HTMLDivElement>(null);
+  const isAnswered = (page.data ?? page.error) !== undefined;
+  useLayoutEffect(() => {
+    if (isAnswered) head.current?.scrollIntoView({ block: "nearest" });
+  }, [isAnswered]);
+  const count = page.data?.entries.length ?? 0;
+  // A page that is read backwards ends at its first row.
+  const isCutShort = count < Number(rows) && (before === undefined ? cursor : previous) !== null;
   return (
-    <Card title="Results" aside={page.data && <Name text={`page ${shown} · ${used}`} />}>
+    <Card title="Results" headRef={head} aside={page.data && <Name text={`page ${shown} · ${used}`} />}>
       {whenLoaded(page, ({ entries, warning }) => (
         <>
           {warning !== undefined && <Failure error={new Error(warning)} />}
@@ -330,6 +346,7 @@ function Results(props: ResultsProps): VNode {
         </>
       ))}
       <div class="toolbar end">
+        {isCutShort && <span class="muted">Large values limit this page to {showCount(count, "row")}.</span>}
         {advised !== undefined && <NewIndex bucket={bucket} label="Create this index" fields={advised} />}
         <Choice
           label="Rows"

@@ -1,5 +1,5 @@
 /** The small parts of pages. Their sizes do not depend on the figures in them, so updates move nothing. */
-import type { ComponentChildren, VNode } from "preact";
+import type { ComponentChildren, Ref, VNode } from "preact";
 import { visibleLines, visibleText } from "../../core/text/visible-text.ts";
 import type { Finding } from "../../tools/diagnostics/finding.ts";
 import { ApiError } from "../api.ts";
@@ -55,12 +55,16 @@ export function Noted(props: { readonly text: string; readonly note: string | nu
   );
 }
 
-type CardProps = Parent & { readonly title: ComponentChildren; readonly aside?: ComponentChildren };
+type CardProps = Parent & {
+  readonly title: ComponentChildren;
+  readonly aside?: ComponentChildren;
+  readonly headRef?: Ref<HTMLDivElement>;
+};
 
-export function Card({ title, aside, children }: CardProps): VNode {
+export function Card({ title, aside, headRef = null, children }: CardProps): VNode {
   return (
     <section class="card">
-      <div class="card-head">
+      <div class="card-head" ref={headRef}>
         <h2>{title}</h2>
         {aside && <div class="row muted">{aside}</div>}
       </div>
