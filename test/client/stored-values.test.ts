@@ -269,6 +269,16 @@ describe.each([
     expect(await bucket.ttl("a")).toBeGreaterThan(0);
   });
 
+  test("setPath strips its value as put does, and keeps the unknown fields elsewhere", async () => {
+    const Place = z.object({ city: z.string(), since: z.date().optional() });
+    const [plain, typed] = await handles({ schema: z.object({ live: Place, draft: Place, list: z.array(Place) }) });
+    const others = { draft: { city: "D", zip: 2 }, later: 3 };
+    await plain.put("a", { live: { city: "X", zip: 1 }, list: [], ...others });
+    await typed.setPath("a", "live", { city: "Y", since: AT, zp: 1 });
+    await db.transaction((tx) => tx.bucket(typed).setPath("a", "list", [{ city: "Z", zp: 1 }]));
+    expect(await plain.get("a")).toEqual({ live: { city: "Y", since: AT.toJSON() }, list: [{ city: "Z" }], ...others });
+  });
+
   test("increment validates the sum, also beside other increments and in a transaction", async () => {
     const [plain, stock] = await handles({ schema: z.int().min(0) });
     expect(await stock.increment("a", 5n, { ttlMs: 3_600_000 })).toBe(5n);
