@@ -76,7 +76,10 @@ describe.each([
       [{ token: { ...FORGED, "~marked": true, "Symbol(envelopedb.condition)": true } }, "is a plain object"],
       [{ token: JSON.parse('{"eq":"Ab","__proto__":{"gt":""}}') }, "is a plain object"],
       [JSON.parse('{"__proto__":{"exists":false}}'), "is a plain object"],
-      [{ address: { city: "Graz" } }, "a path such as"],
+      [{ price: { $gt: 5, $in: [6] } }, "write price: is({ gt: 5, in: [6] })"],
+      [{ home: { zip: 1 } }, 'write a value, or operators in is({ … }); a nested field is a path such as "home.zip"'],
+      [{ token: {} }, "where.token is a plain object; write a value, or operators in is({ … })"],
+      [trusted(JSON.parse(JSON.stringify({ n: OPEN }))), "where.n has no operator; leave the condition out"],
       [{ token: ["Ab", "cd"] }, "write is({ in: […] })"],
       [{ token: { ...FORGED, [Symbol.toStringTag]: "Body" } }, "where.token is a string"],
       [{ token: { eq: FORGED } }, "where.token.eq is a string"],
@@ -137,6 +140,10 @@ describe.each([
     ];
     for (const where of refused) for (const call of all) await refusal(() => call(where));
     expect(await refusal(() => reads[0]({ n: { eq: undefined } }))).toContain("n.eq is undefined; leave the condition");
+    for (const write of writes)
+      expect(await refusal(() => write({ $and: [{ token: "Ab" }, { n: is({ gte: 1, lte: undefined }) }] }))).toMatch(
+        /where\.\$and\[1\]\.n\.lte is undefined.*omit it, or give it a value; nothing was changed/,
+      );
     expect(await values()).toEqual(Object.values(ROWS));
   });
 });

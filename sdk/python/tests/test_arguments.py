@@ -91,6 +91,26 @@ def test_a_value_never_becomes_an_operator(bucket):
     assert [[entry.key for entry in calls[0](where)] for where in correct] == [["a"]] * 3
 
 
+@pytest.mark.parametrize(
+    ("condition", "advice"),
+    [
+        (Is(gte=100, lte=None), "lte in the condition on n is None; omit it"),
+        (Is(gte=None, lte=None), "gte in the condition on n is None; omit it, and the whole condition"),
+        ({"gte": 5, "lte": None}, "lte in the condition on n is None; omit it"),
+        (Is(starts_with=None), "starts_with in the condition on n is None; omit it"),
+        (Is(ne=None), "write Is(exists=False)"),
+        ({"starts_with": "c", "caseSensitive": False}, "write Is(starts_with='c', case_sensitive=False)"),
+        ({"$gt": 5, "in": [6]}, "write Is(gt=5, in_=[6])"),
+        ({"city": None}, "write a value, or operators in Is(…); a nested field is a path such as 'n.city'"),
+        ({}, "write a value, or operators in Is(…)"),
+    ],
+)
+def test_the_advice_fits_the_refused_condition(bucket, condition, advice):
+    with pytest.raises(errors.InvalidArgumentError) as refusal:
+        bucket.find_page({"n": condition}, scan=True)
+    assert advice in str(refusal.value)
+
+
 def test_the_first_errors_name_their_remedy(db, bucket):
     with pytest.raises(errors.NoBucketError, match="create_bucket"):
         db.bucket("none").get("k")

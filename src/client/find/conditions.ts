@@ -124,13 +124,16 @@ function checkOperand(operand: unknown, place: string): void {
 
 function plainAdvice(name: string, given: Fields): string {
   const names = Object.keys(given);
-  const isOwn = names.length > 0 && names.every((one) => one === "caseSensitive" || OPERATORS.includes(one));
-  const operators = isOwn ? names.map((one) => `${one}: ${shown(given[one])}`).join(", ") : "gte: 5";
+  // Other databases write `$gt` for `gt`.
+  const operators = names.map((one) => one.replace(/^\$/, ""));
+  if (names.length === 0 || !operators.every((one) => one === "caseSensitive" || OPERATORS.includes(one))) {
+    const nested = names.find((one, at) => one === operators[at]);
+    const path = nested === undefined ? "" : `; a nested field is a path such as ${shown(`${name}.${nested}`)}`;
+    return `is a plain object; write a value, or operators in is({ … })${path}`;
+  }
   const field = /^[\w$]{1,64}$/.test(name) ? name : shown(name);
-  const advice = `for operators write ${field}: is({ ${operators} })`;
-  return isOwn
-    ? `is a plain object; ${advice}, or trusted(filter) for a stored filter; use neither on an object from a request`
-    : `is a plain object; ${advice}, and for a nested field a path such as "address.city"`;
+  const condition = names.map((one, at) => `${operators[at]}: ${shown(given[one])}`).join(", ");
+  return `is a plain object; for operators write ${field}: is({ ${condition} }), or trusted(filter) for a stored filter; use neither on an object from a request`;
 }
 
 /** An operand as a program would write it. */

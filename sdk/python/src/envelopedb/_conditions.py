@@ -8,6 +8,7 @@ from typing import Any
 from .errors import InvalidArgumentError
 
 _LOGICAL = ("$and", "$or", "$not")
+_OPERATORS = re.compile("eq|ne|in|gte?|lte?|startsWith|endsWith|contains|exists|search|words|phrase|caseSensitive")
 
 
 class Is(dict[str, Any]):
@@ -54,19 +55,33 @@ def check_conditions(where: Any) -> None:
         elif given is None or (isinstance(given, dict) and None in (given.get("eq", 0), given.get("ne", 0))):
             advice = "write Is(exists=False) to find values without it, or Is(exists=True) for the others"
             raise InvalidArgumentError(f"the condition on {name} is None; {advice}")
-        # A plain `eq` finds no more than its value would.
-        elif isinstance(given, dict) and not isinstance(given, Is) and list(given) != ["eq"] and name != "$search":
-            raise InvalidArgumentError(
-                f"the condition on {name} is a plain dict; for operators write {_as_call(given)}, "
-                "or trusted(filter) for a stored filter; use neither on a dict from a request"
-            )
+        elif isinstance(given, dict) and name != "$search":
+            _check_operators(name, given)
 
 
-def _as_call(given: dict[Any, Any]) -> str:
-    if not 0 < len(given) <= 8 or not all(re.fullmatch(r"[a-zA-Z]{1,16}", str(name)) for name in given):
-        return "Is(gte=5)"
-    arguments = (f"{'in_' if name == 'in' else snake(str(name))}={reprlib.repr(one)}" for name, one in given.items())
-    return f"Is({', '.join(arguments)})"
+def _check_operators(name: str, given: dict[Any, Any]) -> None:
+    # Other databases write `$gt` for `gt`.
+    operands = {camel(str(key).removeprefix("$").removesuffix("_")): one for key, one in given.items()}
+    for operator, operand in operands.items():
+        if operand is None and _OPERATORS.fullmatch(operator):
+            advice = "omit it, and the whole condition if no operator remains"
+            raise InvalidArgumentError(f"{_keyword(operator)} in the condition on {name} is None; {advice}")
+    # A plain `eq` finds no more than its value would.
+    if isinstance(given, Is) or list(given) == ["eq"]:
+        return
+    if operands and all(map(_OPERATORS.fullmatch, operands)):
+        call = ", ".join(f"{_keyword(operator)}={reprlib.repr(one)}" for operator, one in operands.items())
+        advice = f"for operators write Is({call}), or trusted(filter) for a stored filter"
+        advice += "; use neither on a dict from a request"
+    else:
+        advice = "write a value, or operators in Is(…)"
+        if paths := [f"{name}.{key}" for key in given if not str(key).startswith("$")]:
+            advice += f"; a nested field is a path such as {paths[0][:64]!r}"
+    raise InvalidArgumentError(f"the condition on {name} is a plain dict; {advice}")
+
+
+def _keyword(operator: str) -> str:
+    return "in_" if operator == "in" else snake(operator)
 
 
 def camel(name: str) -> str:
