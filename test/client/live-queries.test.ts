@@ -1,9 +1,9 @@
 /** Live queries, embedded and through a port. live-faults.long.test.ts has a cluster with faults. */
 import { describe, expect, onTestFinished, spyOn, test } from "bun:test";
 import { cpSync } from "node:fs";
+import { bytes, connect, is } from "../../src/client.ts";
 import { KeyCalls } from "../../src/client/key-calls.ts";
 import { WatchPages } from "../../src/client/watch-pages.ts";
-import { bytes, connect, is } from "../../src/client.ts";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { Random } from "../../src/core/random.ts";
 import { open } from "../../src/embedded.ts";

@@ -1,8 +1,8 @@
 /** A forgotten `await` and a call through `db` in a transaction's function are loud, and correct programs are spared. */
 import { afterAll, describe, expect, spyOn, test } from "bun:test";
+import { connect } from "../../src/client.ts";
 import { READING_COMMANDS } from "../../src/client/reading-commands.ts";
 import { Sessions } from "../../src/client/transport/sessions.ts";
-import { connect } from "../../src/client.ts";
 import { isReadRow, NAMED_ROWS } from "../../src/keys/command-table.ts";
 import { COLLECTION_CALLS } from "../../src/server/binary/collection-calls.ts";
 import { serve } from "../cli/import/served-database.ts";

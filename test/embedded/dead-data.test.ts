@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { RedisClient } from "bun";
 import { is, open } from "../../src/embedded.ts";
 import { movableTime } from "../held-time.ts";
-import { longTest } from "../scale.ts";
 import { until } from "../until.ts";
+import { longTest } from "../scale.ts";
 
 const HOUR_MS = 3_600_000;
 const DATA_BYTES = 400_000;

@@ -2,8 +2,8 @@
 import { expect, spyOn, test } from "bun:test";
 import { Router } from "../../src/cluster/router.ts";
 import { Random } from "../../src/core/random.ts";
-import { EmbeddedChannel } from "../../src/embedded/embedded-channel.ts";
 import { bytes, is, open } from "../../src/embedded.ts";
+import { EmbeddedChannel } from "../../src/embedded/embedded-channel.ts";
 import { JsonDocument } from "../../src/indexing/json-document.ts";
 import { NodeCore } from "../../src/node/node-core.ts";
 import { awkwardDocument } from "../modules/search/query/awkward-documents.ts";

@@ -5,17 +5,17 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { atFullScale } from "../scale.ts";
 import {
   link,
   linkDependencies,
   pack,
-  ROOT,
   removeProjects,
+  ROOT,
   run,
   temporaryProject,
   unpack,
 } from "./installed-project.ts";
+import { atFullScale } from "../scale.ts";
 
 const NODENEXT = { module: "nodenext", moduleResolution: "nodenext" };
 const BUNDLER = { module: "esnext", moduleResolution: "bundler" };

@@ -1,5 +1,6 @@
 /** The files of deploy/: a tool of its kind accepts each, and their settings, probes and metrics exist. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { itemsOf } from "../../src/core/settings/setting-types.ts";
 import {
   copyFileSync,
   existsSync,
@@ -17,9 +18,8 @@ import { join } from "node:path";
 import { validate } from "dockerfile-utils";
 import manifest from "../../package.json" with { type: "json" };
 import { connect } from "../../src/client.ts";
-import { itemsOf } from "../../src/core/settings/setting-types.ts";
-import { queueFamilies } from "../../src/modules/queues/ports/metrics.ts";
 import { resolveSettings, settingDocs } from "../../src/node/config.ts";
+import { queueFamilies } from "../../src/modules/queues/ports/metrics.ts";
 import { metricsOf } from "../../src/server/monitor/metrics.ts";
 import { ROOT, textOf } from "../docs/pages.ts";
 import { PROGRAM } from "../program.ts";

@@ -3,10 +3,10 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { connect, type Database, DuplicateError, is } from "../../src/client.ts";
 import { Random } from "../../src/core/random.ts";
-import { OUTSIDE_FILES } from "../outside-files.ts";
-import { SCALE } from "../scale.ts";
 import { newSeed } from "../seed.ts";
 import { TestCluster } from "./test-cluster.ts";
+import { OUTSIDE_FILES } from "../outside-files.ts";
+import { SCALE } from "../scale.ts";
 
 const CITIES = OUTSIDE_FILES.cities;
 const LOADED_TOGETHER = 2000;

@@ -5,8 +5,8 @@ import { DuplicateError, is, open } from "../../src/embedded.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { tamper } from "../process/compare/tampering.ts";
-import { longTest } from "../scale.ts";
 import { figure, type Served, serve, until } from "./http/served.ts";
+import { longTest } from "../scale.ts";
 
 const REFUSAL = 'DUPLICATE another key has the same mail in the unique index "by"; nothing was done';
 

@@ -1,13 +1,13 @@
 /** What absent members mean for a restore that replaces buckets. It is checked before the first bucket is dropped. */
 import { isQuorum } from "../../core/bucket-kinds.ts";
+import type { SavedBucket } from "../../tools/backup/saved-buckets.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { DEFAULT_REPLICAS } from "../../core/levels.ts";
 import { UNCONFIRMED_RISK } from "../../core/reports/quorum-report.ts";
+import { withRetries } from "../../env/retries.ts";
+import { unconfirmedDrops } from "../../tools/diagnostics/quorum-findings.ts";
 import { type RingView, ringOf } from "../../core/reports/ring-view.ts";
 import { type Figures, shardRows } from "../../core/reports/shard-rows.ts";
-import { withRetries } from "../../env/retries.ts";
-import type { SavedBucket } from "../../tools/backup/saved-buckets.ts";
-import { unconfirmedDrops } from "../../tools/diagnostics/quorum-findings.ts";
 import { replyText } from "../resp/reply.ts";
 import type { Run } from "./run.ts";
 

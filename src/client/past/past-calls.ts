@@ -1,14 +1,14 @@
 /** The requests that read one bucket at one moment. */
 import type { KeyOperation, OperationReply, ScanReplyEntry } from "../../wire/binary-messages.ts";
 import type { PastPoint } from "../../wire/binary-request-format.ts";
+import { type Call, type RetryingCaller, expected, bucketRead, type ReplyOf } from "../transport/retrying-caller.ts";
 import type { CallOptions, CountOptions, PastTime, ScanOptions } from "../database.ts";
 import { InvalidArgumentError, ProtocolError } from "../errors.ts";
 import { KeyCalls } from "../key-calls.ts";
 import { checkedInstant, checkedVersion } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
-import { scanPages, wireScan } from "../scan.ts";
 import { errorFrom } from "../transport/retry-policy.ts";
-import { bucketRead, type Call, expected, type ReplyOf, type RetryingCaller } from "../transport/retrying-caller.ts";
+import { scanPages, wireScan } from "../scan.ts";
 
 export class PastCalls extends KeyCalls {
   readonly #point: () => PastPoint;

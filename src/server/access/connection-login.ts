@@ -8,8 +8,8 @@ import type { Clock } from "../../env/clock.ts";
 import type { Grant } from "../../record/system/access-format.ts";
 import { tenantOf, userTenant } from "../port/turn-shares.ts";
 import { type Access, hostOf, type Identity, type LoginOutcome } from "./access.ts";
-import { RecordedAct } from "./audit-log.ts";
 import { ANYBODY, type Principal } from "./principal.ts";
+import { RecordedAct } from "./audit-log.ts";
 
 /** Refused requests before the login until the connection is closed, and the size of unread replies before it. */
 const UNAUTHENTICATED_REQUESTS_MAX = 100;

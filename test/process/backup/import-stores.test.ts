@@ -18,9 +18,9 @@ import { join } from "node:path";
 import { openSource } from "../../../src/cli/import/sources/open-source.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { Random } from "../../../src/core/random.ts";
-import { contents, type Served, serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { chanceBytes } from "../../fuzz/mutation.ts";
+import { contents, type Served, serve } from "../../cli/import/served-database.ts";
 import { atFullScale } from "../../scale.ts";
 
 const ENGINES = join(import.meta.dir, "../../../bench/engine");

@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { openSocketChannel } from "../../../src/client/transport/open-socket.ts";
 import { connect } from "../../../src/client.ts";
+import { openSocketChannel } from "../../../src/client/transport/open-socket.ts";
 import { until } from "../../until.ts";
 import { isInHistory, PREVIOUS_RELEASE, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";

@@ -4,8 +4,6 @@
  * ends, as behind a load balancer that drains it.
  */
 import { expect } from "bun:test";
-import { replyText } from "../../../src/cli/resp/reply.ts";
-import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import {
   BucketExistsError,
   connect,
@@ -14,6 +12,8 @@ import {
   text,
   UnknownOutcomeError,
 } from "../../../src/client.ts";
+import { replyText } from "../../../src/cli/resp/reply.ts";
+import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import type { TestCluster } from "../test-cluster.ts";
 
 const KEYS_PER_KIND = 8;

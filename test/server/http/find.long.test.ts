@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { is } from "../../../src/client.ts";
 import { packVector } from "../../../src/wire/find-request-format.ts";
 import { grpcClient } from "../../process/ports/grpc-client.ts";
-import { basic, requester, serve, until } from "./served.ts";
+import { requester, basic, serve, until } from "./served.ts";
 
 const BUCKET = "/v1/buckets/0";
 const JSON_TYPE = { "content-type": "application/json" };

@@ -2,14 +2,14 @@
 import { z } from "zod";
 import { OPERATORS } from "../../../core/given-options.ts";
 import { parseExact } from "../../../core/text/exact-json.ts";
-import { TIMEOUT } from "../../../server/http/json-operations.ts";
-import { bytesFields, bytesFrom, bytesJson } from "../../../server/http/json-values.ts";
-import { type Route, route } from "../../../server/http/route.ts";
-import { ENTRY, entryJson } from "../../../server/http/routes/scan.ts";
 import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
 import { AGGREGATE_FUNCTIONS, packVector } from "../../../wire/find-request-format.ts";
 import { LIMIT_MAX } from "../query/planner.ts";
 import { askAbout, parsedIndex } from "./http-calls.ts";
+import { TIMEOUT } from "../../../server/http/json-operations.ts";
+import { bytesFields, bytesFrom, bytesJson } from "../../../server/http/json-values.ts";
+import { type Route, route } from "../../../server/http/route.ts";
+import { ENTRY, entryJson } from "../../../server/http/routes/scan.ts";
 
 /** A schema for records would drop a field named `__proto__`. */
 const OBJECT = z.unknown().meta({ type: "object", additionalProperties: true });

@@ -1,7 +1,7 @@
 /** Pages, loops and counts of a real database equal those of a plain model, wherever awkward documents are stored. */
 import { expect, spyOn, test } from "bun:test";
-import { bytes } from "../../../../src/client/codec.ts";
 import { connect, trusted } from "../../../../src/client.ts";
+import { bytes } from "../../../../src/client/codec.ts";
 import { Random } from "../../../../src/core/random.ts";
 import { serve } from "../../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../../cli/run-main.ts";

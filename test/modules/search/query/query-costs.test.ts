@@ -1,8 +1,8 @@
 /** Counts the requests, steps and look-ups of queries, and the memory that they leave behind. */
 import { heapStats } from "bun:jsc";
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
-import { Values } from "../../../../src/client/values.ts";
 import { connect, is } from "../../../../src/client.ts";
+import { Values } from "../../../../src/client/values.ts";
 import { PageBuffer } from "../../../../src/core/bytes/page-buffer.ts";
 import { ShardIndexes } from "../../../../src/modules/search/shard/shard-indexes.ts";
 import { StoreRows } from "../../../../src/modules/search/shard/store-rows.ts";
