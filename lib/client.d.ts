@@ -447,10 +447,16 @@ type Level = (typeof LEVELS)[number];
 type Scalar = string | number | bigint | boolean | Date;
 /** A path enters arrays without naming them. */
 type Item<Value> = Value extends readonly (infer Inner)[] ? NonNullable<Inner> : NonNullable<Value>;
+/** An object without its index signature, which would swallow the names of its fields. */
+type Named<T> = {
+    [Name in keyof T as string extends Name ? never : Name]: T[Name];
+};
+/** An object that allows further fields still has only the names that it declares. A record has any name. */
+type NameIn<T> = [keyof Named<T> & string] extends [never] ? keyof T & string : keyof Named<T> & keyof T & string;
 /** The paths of the fields of a value, such as "address.city". They are checked down to four levels. */
 type FieldPath<T, Depth extends unknown[] = []> = unknown extends T ? string : T extends Scalar ? never : Depth["length"] extends 4 ? string : {
-    [Name in keyof T & string]: Name | `${Name}.${FieldPath<unknown extends T[Name] ? unknown : Item<T[Name]>, [...Depth, 0]>}`;
-}[keyof T & string];
+    [Name in NameIn<T>]: Name | `${Name}.${FieldPath<unknown extends T[Name] ? unknown : Item<T[Name]>, [...Depth, 0]>}`;
+}[NameIn<T>];
 type ValueAt<T, Path> = unknown extends T ? Scalar : T extends unknown ? Path extends `${infer Name extends keyof T & string}.${infer Rest}` ? ValueAt<unknown extends T[Name] ? unknown : Item<T[Name]>, Rest> : Path extends keyof T ? unknown extends T[Path] ? Scalar : Item<T[Path]> : never : never;
 /** A bound need not be one of the values of a union, and a number beyond 2^53 is a bigint. */
 type Bound<Value> = Value extends string | Date ? string | Date : Value extends number | bigint ? number | bigint : never;
@@ -479,28 +485,45 @@ interface Operators<Value> {
     readonly words?: (Value extends string ? string : never) | undefined;
     readonly phrase?: (Value extends string ? string : never) | undefined;
 }
-/** A value means equality. `{ exists: false }` finds a field that is null or missing. */
-type FieldCondition<Value> = Value | Operators<Value>;
+/** The type of the field checks the operands, where the condition is used. */
+type AnyOperators = {
+    readonly [Name in keyof Operators<never>]?: unknown;
+};
+/** What `is` and `trusted` add. The field exists only in the type, so the types of two copies of the package agree. */
+interface Marked {
+    readonly "~marked": "write is({ … })";
+}
+type OnlyEqual<Value> = {
+    readonly eq: Value;
+} & {
+    readonly [Name in Exclude<keyof AnyOperators, "eq">]?: never;
+};
+/** A value means equality. `is({ exists: false })` finds a field that is null or missing. */
+type FieldCondition<Value> = Value | OnlyEqual<Value> | (Operators<Value> & Marked);
+/** What `is` takes. It refuses a name that is no operator, also where the argument is no literal. */
+type OnlyOperators<Given> = Given & {
+    readonly [Name in Exclude<keyof Named<Given>, keyof AnyOperators>]: never;
+};
+/** The result of `trusted`. It fits the filter of every bucket, whatever names it has. */
+type Trusted = {
+    readonly $and?: readonly never[];
+};
 /** A field that is read as a string may have been written as a Date. */
 type Operand<Value> = Extract<Value, Scalar> | (string extends Value ? Date : never);
-/** An object without its index signature, which would swallow the names of its fields. */
-type Named<T> = {
-    [Name in keyof T as string extends Name ? never : Name]: T[Name];
+type Conditions<T> = {
+    readonly [Path in FieldPath<T>]?: FieldCondition<Operand<ValueAt<T, Path>>>;
 };
-/** The paths that an index signature does not swallow, at any depth. */
-type NamedPath<T, Depth extends unknown[] = []> = Depth["length"] extends 4 ? never : T extends Scalar ? never : {
-    [Name in keyof Named<T> & string]: Name | `${Name}.${NamedPath<Item<Named<T>[Name]>, [...Depth, 0]>}`;
-}[keyof Named<T> & string];
-type Conditions<T, Paths extends string> = {
-    readonly [Path in Paths]?: FieldCondition<Operand<ValueAt<T, Path>>>;
-};
-/** An index signature covers `$or` too, so the condition of an unknown field may be any object. */
+type CharactersOf<Text> = Text extends `${infer First}${infer Rest}` ? First | CharactersOf<Rest> : never;
+type Letter = CharactersOf<"abcdefghijklmnopqrstuvwxyz">;
+/** A signature for all names covers `$or` too, so only a second one for the usual names can refuse a plain object. */
 type AnyConditions = {
     readonly [path: string]: NonNullable<unknown> | undefined;
+} & {
+    readonly [Path in `${Letter | Uppercase<Letter>}${string}`]: FieldCondition<Scalar> | undefined;
 };
 type Where<T> = unknown extends T ? {
     readonly [path: string]: unknown;
-} : (string extends FieldPath<T> ? Conditions<T, NamedPath<T>> & AnyConditions : Conditions<T, FieldPath<T> | NamedPath<T>>) & {
+} : (string extends FieldPath<T> ? AnyConditions : Conditions<T>) & {
     readonly $and?: readonly Where<T>[];
     readonly $or?: readonly Where<T>[];
     readonly $not?: Where<T>;
@@ -1982,8 +2005,8 @@ interface AlterOptions extends CallOptions, SettingOptions<true> {
 /** The settings of a new bucket, including those that cannot be changed later. */
 interface CreateOptions extends AlterOptions, SettingOptions<false> {
     /**
-     * If the bucket exists, leaves it unchanged. Rejects if it lacks a durability, default expiry, history, change feed
-     * or integrity that the call asks for.
+     * If the bucket exists, leaves it unchanged. Rejects if it lacks a durability, default expiry, history, change feed,
+     * integrity or consistency that the call asks for.
      */
     readonly ifAbsent?: boolean;
 }
@@ -2282,6 +2305,11 @@ declare class PermanentJobError extends Error {
  */
 declare function errorOf(code: ErrorCode, message: string, retry?: Retry, cause?: unknown): EnvelopeError;
 
+/** Makes a condition of operators, as in `{ population: is({ gte: 5 }) }`. Only its operands may come from outside. */
+declare function is<const Given extends AnyOperators>(operators: OnlyOperators<Given>): Given & Marked;
+/** Copies a stored filter, and marks each of its conditions. Never put a value from a request into its argument. */
+declare function trusted(where: unknown): Trusted;
+
 /** Converts keys, names, times and conditions of a caller to their form on the wire. */
 
 /** Returns the bytes under which a tuple is stored, for other protocols. */
@@ -2295,5 +2323,5 @@ declare function decodeTuple(key: Uint8Array): Tuple;
  */
 declare function structured<T>(): Codec<T>;
 
-export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, DuplicateError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, LeaseLostError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PermanentJobError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SchemaViolationError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text };
-export type { AlterOptions, AsJson, Batch, BatchError, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseMessages, DatabaseQueues, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, Job, JobAdds, JobCounts, JobInfo, JobListOptions, JobOptions, JobState, JobWorker, JsonInput, JsonSchema, Key, KeyEntry, KeyFor, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, MemberInfo, MemberSet, Message, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NameIfJsonChanges, NearestOptions, Neighbour, Operators, OrderField, Page, PageOptions, PastBucket, PastTime, PlainJson, PlanOptions, PrefixFor, PublishOptions, PutOptions, Query, Queue, QueueOptions, ReadMode, ReadOptions, Retry, ScanOptions, ScheduleInfo, ScheduleOptions, SchemaCheckOptions, SchemaInput, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, SubscribeOptions, Subscription, TlsOptions, Transaction, TransactionBucket, TransactionQueue, TransactionQueues, TransactionScanOptions, TrustOptions, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, WorkOptions, WorkerCloseOptions };
+export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, DuplicateError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, LeaseLostError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PermanentJobError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SchemaViolationError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, is, json, structured, text, trusted };
+export type { AlterOptions, AnyOperators, AsJson, Batch, BatchError, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseMessages, DatabaseQueues, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, Job, JobAdds, JobCounts, JobInfo, JobListOptions, JobOptions, JobState, JobWorker, JsonInput, JsonSchema, Key, KeyEntry, KeyFor, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, Marked, MemberInfo, MemberSet, Message, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NameIfJsonChanges, NearestOptions, Neighbour, OnlyOperators, Operators, OrderField, Page, PageOptions, PastBucket, PastTime, PlainJson, PlanOptions, PrefixFor, PublishOptions, PutOptions, Query, Queue, QueueOptions, ReadMode, ReadOptions, Retry, ScanOptions, ScheduleInfo, ScheduleOptions, SchemaCheckOptions, SchemaInput, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, SubscribeOptions, Subscription, TlsOptions, Transaction, TransactionBucket, TransactionQueue, TransactionQueues, TransactionScanOptions, TrustOptions, Trusted, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, WorkOptions, WorkerCloseOptions };

@@ -1685,18 +1685,27 @@ function isReadable(options) {
 function refuseUnreadable(call, options) {
   if (!isReadable(options) || seemsEmpty(options) && !NARROWING_OPTIONS.some((name) => hasOption(options, name)))
     throw new InvalidArgumentError(`${call} takes options such as { prefix } in a plain object; if they are a promise, await it; nothing was changed`);
-  if (hasOption(options, "where") && hasUnreadableFilter(Reflect.get(options, "where"), 0))
-    throw new InvalidArgumentError(`${call} cannot read where; write its conditions as the fields of a plain object, and none as undefined; nothing was changed`);
+  if (hasOption(options, "where"))
+    refuseWidening(call, Reflect.get(options, "where"), "where", 0);
 }
-function hasUnreadableFilter(where, depth) {
+function refuseWidening(call, where, place, depth) {
   if (typeof where !== "object" || where === null || depth > DEPTH_MAX)
-    return false;
+    return;
   if (seemsEmpty(where))
-    return true;
-  if (Object.values(where).some((one) => isReadable(one) && Object.values(one).includes(undefined)))
-    return true;
-  const inner = Object.entries(where).flatMap(([name, part]) => LOGICAL_OPERATORS.includes(name) ? part : []);
-  return inner.some((part) => hasUnreadableFilter(part, depth + 1));
+    throw new InvalidArgumentError(`${call} cannot read ${place}, which has no enumerable field of its own; write it as { field: value }; nothing was changed`);
+  for (const [name, given] of Object.entries(where)) {
+    const inner = `${place}.${name.slice(0, 64)}`;
+    const missing = isReadable(given) ? Object.entries(given).find(([, one]) => one === undefined) : undefined;
+    if (missing !== undefined)
+      throw new InvalidArgumentError(`${inner}.${missing[0].slice(0, 64)} is undefined, so ${call} might change too many keys; omit it, or give it a value; nothing was changed`);
+    if (!LOGICAL_OPERATORS.includes(name))
+      continue;
+    if (!Array.isArray(given))
+      refuseWidening(call, given, inner, depth + 1);
+    else
+      for (const [at, part] of given.entries())
+        refuseWidening(call, part, `${inner}[${at}]`, depth + 1);
+  }
 }
 function seemsEmpty(value) {
   if (Object.keys(value).length > 0)
@@ -4149,14 +4158,12 @@ class PackedFound {
     return decoded;
   }
 }
-function fieldCountOf({ examined, previous }) {
-  return examined === undefined ? FIELD_COUNT_MIN : previous ? FIELD_COUNT_MAX : FIELD_COUNT_MAX - 1;
+function fieldCountOf({ previous }) {
+  return previous ? FIELD_COUNT_MAX : FIELD_COUNT_MIN;
 }
 function packEnd(into, { cursor, index, examined, previous }) {
   optionalText.write(into, cursor);
   optionalText.write(into, index);
-  if (examined === undefined)
-    return;
   packInteger2(into, examined);
   if (previous)
     optionalText.write(into, previous);
@@ -4176,7 +4183,7 @@ function readInPlace(from) {
   hit.valueEnd = from.offset;
   return hit;
 }
-var HIT_FIELD_COUNT = 3, FIELD_COUNT_MIN = 3, FIELD_COUNT_MAX = 5, optionalText, FOUND;
+var HIT_FIELD_COUNT = 3, FIELD_COUNT_MIN = 4, FIELD_COUNT_MAX = 5, optionalText, FOUND;
 var init_found_format = __esm(() => {
   init_page_buffer();
   init_message_pack();
@@ -4203,9 +4210,9 @@ var init_found_format = __esm(() => {
         entries.push(readHit(from));
       const cursor = optionalText.read(from);
       const index = optionalText.read(from);
-      const examined = extra > 0 ? from.count() : undefined;
-      const previous = extra > 1 ? optionalText.read(from) ?? undefined : undefined;
-      closeFields(from, extra - 2);
+      const examined = from.count();
+      const previous = extra > 0 ? optionalText.read(from) ?? undefined : undefined;
+      closeFields(from, extra - 1);
       return { type: "found", entries, cursor, index, examined, previous };
     }
   };
@@ -4679,8 +4686,6 @@ function lostError(reason) {
   return new UnknownOutcomeError(`${reason}; it may have been executed`);
 }
 function isOutdated({ code, message }) {
-  if (code === "INVALID_ARGUMENT")
-    return /^orderBy is the name of a field(;|$)|^a query has no option "before"/.test(message);
   return code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
 }
 function errorFrom({ code, message, retry }) {
@@ -4918,7 +4923,7 @@ class SocketChannel {
     if (reply.type === "topology")
       this.#learn(reply.topology);
     else if (reply.type === "error")
-      this.#end(errorFrom(reply).message);
+      this.#end(errorFrom(reply).message, reply.code !== "UNAUTHENTICATED");
   }
   #learn(topology) {
     this.permits = permitsIn(topology.permitEpoch, this.permits);
@@ -4951,7 +4956,7 @@ class SocketChannel {
       clearInterval(this.#watch);
     this.#socket.destroy();
   }
-  #end(why) {
+  #end(why, mayBeExecuted = true) {
     if (this.#isClosed)
       return;
     this.#abandon();
@@ -4961,7 +4966,7 @@ class SocketChannel {
       return;
     }
     for (const sink of this.#sent.values())
-      sink.lost(reason, true);
+      sink.lost(reason, mayBeExecuted);
     for (const { sink } of this.#held.values())
       sink.lost(reason, false);
     this.#sent.clear();
@@ -5827,55 +5832,90 @@ var init_open_calls = () => {};
 import { AsyncLocalStorage as AsyncLocalStorage2 } from "node:async_hooks";
 
 class OuterCalls {
-  #context = new AsyncLocalStorage2;
-  #running = new Set;
-  guard(reads, work) {
-    this.#running.add(reads);
-    return this.#context.run(reads, work);
+  begin(onCall) {
+    const guard = { owner: this, outer: innermost(), buckets: new Set, onCall };
+    running.add(guard.buckets);
+    return guard;
   }
-  end(reads) {
-    if (this.#running.delete(reads) && this.#running.size === 0 && !("Bun" in globalThis))
-      this.#context.disable();
+  guard(guard, work) {
+    return context.run(guard, work);
+  }
+  end(guard) {
+    if (running.delete(guard.buckets) && running.size === 0 && !("Bun" in globalThis))
+      context.disable();
   }
   outside(work) {
-    return this.isGuarded ? this.#context.run(undefined, work) : work();
+    return this.isGuarded ? context.run(this.#withoutOwn(innermost()), work) : work();
   }
   get isGuarded() {
-    return this.#running.size > 0 && this.#running.has(this.#context.getStore());
+    return this.#own !== undefined;
+  }
+  noteCall() {
+    for (let guard = innermost();guard !== undefined; guard = runningFrom(guard.outer))
+      guard.onCall();
   }
   noteRead(bucket) {
-    if (this.isGuarded)
-      this.#context.getStore().add(bucket);
+    if (running.size === 0)
+      return;
+    this.noteCall();
+    this.#own?.buckets.add(bucket);
   }
   refuseWrite() {
+    if (running.size === 0)
+      return;
     if (this.isGuarded)
       throw outerWriteError();
+    this.noteCall();
+  }
+  get isInFunction() {
+    return innermost() !== undefined;
   }
   check(request, isRead) {
-    if (ON_KEYS.has(request.type))
+    const { type } = request;
+    if (ON_KEYS.has(type) || isRead && OF_SETTINGS.has(type))
       return;
-    if (!isRead || REPEATABLE_WRITES.has(request.type))
+    if (!isRead || REPEATABLE_WRITES.has(type))
       this.refuseWrite();
-    else if ("bucket" in request && !("queue" in request) && !STABLE_READS.has(request.type))
+    else if ("bucket" in request && !("queue" in request) && !OF_PAST.has(type))
       this.noteRead(request.bucket);
+    else
+      this.noteCall();
   }
+  get #own() {
+    let guard = innermost();
+    while (guard !== undefined && guard.owner !== this)
+      guard = runningFrom(guard.outer);
+    return guard;
+  }
+  #withoutOwn(guard) {
+    if (guard === undefined || guard.owner === this)
+      return guard?.outer;
+    return { ...guard, outer: this.#withoutOwn(runningFrom(guard.outer)) };
+  }
+}
+function innermost() {
+  return running.size === 0 ? undefined : runningFrom(context.getStore());
+}
+function runningFrom(first) {
+  let guard = first;
+  while (guard !== undefined && !running.has(guard.buckets))
+    guard = guard.outer;
+  return guard;
 }
 function outerWriteError() {
   return new InvalidArgumentError("a transaction's function cannot write through db, because each attempt would repeat the write and no rollback would undo it; use tx.bucket(…) or tx.queue(…), make the call after the transaction, or wrap it in tx.outside(() => …)");
 }
-var ON_KEYS, REPEATABLE_WRITES, STABLE_READS;
+var ON_KEYS, REPEATABLE_WRITES, OF_SETTINGS, OF_PAST, GUARDS, shared2, context, running;
 var init_outer_calls = __esm(() => {
   init_errors2();
   ON_KEYS = new Set(["operation", "batch"]);
   REPEATABLE_WRITES = new Set(["createIndex", "clearJobs"]);
-  STABLE_READS = new Set([
-    "checkQueues",
-    "setBucket",
-    "listIndexes",
-    "listSchemas",
-    "readAt",
-    "countAt"
-  ]);
+  OF_SETTINGS = new Set(["checkQueues", "setBucket", "listIndexes", "listSchemas"]);
+  OF_PAST = new Set(["readAt", "countAt"]);
+  GUARDS = Symbol.for("envelopedb.guards");
+  shared2 = globalThis;
+  shared2[GUARDS] ??= { context: new AsyncLocalStorage2, running: new Set };
+  ({ context, running } = shared2[GUARDS]);
 });
 
 // src/client/transport/call-deadline.ts
@@ -6432,7 +6472,7 @@ class RetryingCaller {
   async #perform(call, options, types) {
     if (this.isClosed)
       throw this.closedError();
-    if (this.outerCalls.isGuarded)
+    if (this.outerCalls.isInFunction)
       this.outerCalls.check(call.request(0, null), call.kind === "read");
     if (call.kind === "admin")
       this.heldPops.release();
@@ -6819,12 +6859,14 @@ class WriteBatch {
   }
   increment(key, by = 1, options = {}) {
     checkOptions("batch.increment", options);
+    this.#refuseUnchecked("increment");
     this.#add(wireIncrement(key, by, options));
     this.#amounts[this.size - 1] = by;
     return this;
   }
   append(key, piece, unwanted) {
     refuseOptions("batch.append", unwanted);
+    this.#refuseUnchecked("append");
     const value = pieceBytes(piece);
     const operation = { type: "append", key: keyBytes(key), value };
     return this.#add(operation);
@@ -6873,6 +6915,11 @@ class WriteBatch {
         results[place] = await this.#alone(operation, place, options);
     });
     return results;
+  }
+  #refuseUnchecked(step) {
+    if (!this.#values.hasSchema)
+      return;
+    throw new InvalidArgumentError(`the schema cannot check the result of ${step} in a batch; call bucket.${step}, also in db.transaction, or use a handle without the schema`);
   }
   #awaitAtCommit(encoding) {
     encoding.catch(() => {
@@ -7040,7 +7087,7 @@ function framedQuery(query, origin) {
   const start = query.then.bind(query);
   const fail = (cause) => Promise.reject(withFrames(cause, origin));
   const value = (fulfilled, rejected) => start(null, fail).then(fulfilled, rejected);
-  return Object.defineProperty(query, "then", { value });
+  return Object.defineProperty(query, "then", { value, configurable: true });
 }
 function withFrames(cause, origin) {
   if (!(cause instanceof EnvelopeError))
@@ -7933,49 +7980,12 @@ function refuseStructured(codecName) {
   if (codecName === "structured")
     throw new InvalidArgumentError("indexes and queries read JSON, so they would miss all values of the codec `structured`; use `json` with a schema");
 }
-function checkConditions(where, depth = 0) {
-  if (typeof where !== "object" || where === null || depth > DEPTH_MAX)
-    return;
-  for (const name in where) {
-    const given = Reflect.get(where, name);
-    if (LOGICAL_OPERATORS.includes(name))
-      for (const part of [given].flat())
-        checkConditions(part, depth + 1);
-    else if (name === "$search" && typeof given !== "string")
-      throw new InvalidArgumentError("$search is a string; leave it out to find all values");
-    else if (given === null || given?.eq === null || given?.ne === null)
-      throw new InvalidArgumentError(`the condition on ${name.slice(0, 64)} is null; write { exists: false } to find values without it, or { exists: true } for the others`);
-    else
-      checkDates(given, name, 0);
-  }
-}
-function searchesAllWords(where, depth = 0) {
-  if (typeof where !== "object" || where === null || depth > DEPTH_MAX)
-    return false;
-  if ("$search" in where)
-    return true;
-  return LOGICAL_OPERATORS.some((name) => name in where && [Reflect.get(where, name)].flat().some((part) => searchesAllWords(part, depth + 1)));
-}
-function checkDates(operand, name, depth) {
-  if (typeof operand !== "object" || operand === null || depth > 2)
-    return;
-  const loss = operand instanceof Date ? refusalOfYear(operand) : null;
-  if (loss !== null)
-    throw new InvalidArgumentError(`JSON would lose ${loss} in the condition on ${name.slice(0, 64)}; use a nearer date`);
-  for (const inner in operand)
-    checkDates(Reflect.get(operand, inner), name, depth + 1);
-}
 function wireOptions(given) {
   const { prefix } = given;
   const isTuple = Array.isArray(prefix);
   const isSent = (name) => name === "prefix" ? isTuple : !NOT_SENT.has(name);
   const json = jsonOfFields(isTuple ? { ...given, prefix: true } : given, "", 0, isSent);
   return { options: json, prefixes: prefix === undefined ? [] : [rangeKey(prefix)] };
-}
-function wireQuery(query) {
-  const isNew = query.orderBy === "$relevance" || searchesAllWords(query.where);
-  const sent = isNew ? { ...query, before: query.before ?? null } : query;
-  return wireOptions(sent);
 }
 function jsonOf(value, place, depth) {
   if (value === null || typeof value === "string" || typeof value === "boolean")
@@ -7990,31 +8000,25 @@ function jsonOf(value, place, depth) {
     throw new InvalidArgumentError(`${place.slice(1, 200)}… is nested too deeply`);
   if (Array.isArray(value))
     return `[${Array.from(value, (item, i) => jsonOf(item, `${place}[${i}]`, depth + 1))}]`;
-  if (Object.prototype.toString.call(value) !== "[object Object]") {
-    const hint = value === undefined ? "; write { exists: false } to find values without it" : ", which JSON cannot hold";
-    throw new InvalidArgumentError(`${place.slice(1)} is ${String(value).slice(0, 64)}${hint}`);
-  }
+  if (Object.prototype.toString.call(value) !== "[object Object]")
+    throw new InvalidArgumentError(`${place.slice(1)} is ${String(value).slice(0, 64)}, which JSON cannot hold`);
   return jsonOfFields(value, place, depth);
 }
 function jsonOfFields(value, place, depth, isSent) {
-  const names = Object.keys(value);
   let json = "";
-  for (const name of names) {
+  for (const name of Object.keys(value)) {
     const field = value[name];
     const isLeftOut = field === undefined && !/^\.where(\.\$not|\.\$(and|or)\[\d+\])*$/.test(place);
     if (isLeftOut || isSent?.(name) === false)
       continue;
     json += `${json === "" ? "" : ","}${JSON.stringify(name)}:${jsonOf(field, `${place}.${name}`, depth + 1)}`;
   }
-  if (json === "" && names.length > 0 && place.startsWith(".where."))
-    throw new InvalidArgumentError(`${place.slice(1)}.${names[0].slice(0, 64)} is undefined`);
   return `{${json}}`;
 }
 var NOT_SENT;
 var init_query_json = __esm(() => {
   init_errors2();
   init_keys();
-  init_lost_values();
   init_narrowing();
   NOT_SENT = new Set(["timeoutMs", "signal", "traceparent"]);
 });
@@ -8498,8 +8502,357 @@ var init_date_places = __esm(() => {
   [LETTER_T, COLON, DOT, LETTER_Z] = Array.from("T:.Z", (letter) => letter.charCodeAt(0));
 });
 
-// src/client/stored-dates.ts
+// src/client/unseen-parts.ts
 import { isDeepStrictEqual } from "node:util";
+function hasUnseenParts(stored, seen, above = []) {
+  if (stored === seen || typeof stored !== "object" || above.includes(stored))
+    return false;
+  above.push(stored);
+  const hasAny = isPlain(stored) && isPlain(seen) ? inFields(stored, seen, above) : inItems(stored, seen, above);
+  above.pop();
+  return hasAny;
+}
+function inFields(stored, seen, above) {
+  for (const name in stored)
+    if (Object.hasOwn(seen, name) ? hasUnseenParts(stored[name], seen[name], above) : stored[name] !== undefined)
+      return true;
+  return false;
+}
+function inItems(stored, seen, above) {
+  const all = itemsOf(stored);
+  const known = itemsOf(seen);
+  if (all === null || known === null)
+    return false;
+  if (all.length === known.length)
+    return all.some((one, at) => hasUnseenParts(one, known[at], above));
+  return all.length > 0 && known.some((kept) => all.every((one) => hasUnseenParts(one, kept, above)));
+}
+function itemsOf(value) {
+  if (Array.isArray(value))
+    return value;
+  return value instanceof Map || value instanceof Set ? [...value] : null;
+}
+function withDigitsOf(stored, written) {
+  if (!mayHaveLongNumber(stored) || !text(stored).match(LONG_NUMBERS)?.some(isRounded))
+    return written;
+  const [before, after] = [numbered(stored), numbered(written)];
+  const unmoved = new Map;
+  pairNumbers(before, after, before.tree, after.tree, unmoved);
+  const sources = new Map;
+  for (const one of before.numbers)
+    sources.set(rounded(one), (sources.get(rounded(one)) ?? new Set).add(one));
+  const restored = (number, at) => {
+    const [source = number, ...others] = unmoved.has(at) ? [unmoved.get(at)] : sources.get(number) ?? [];
+    if (![source, ...others].some(isRounded))
+      return number;
+    if (others.length === 0)
+      return source;
+    throw new InvalidArgumentError(`the change would round ${source} and ${others[0]} to one number`);
+  };
+  return utf8(replaceNumbers(written, restored));
+}
+function withIntegersOf(stored, written) {
+  const floats = [...longNumbers(written, FLOAT_64)];
+  if (floats.length === 0)
+    return written;
+  const sources = new Map(floats.map(({ value }) => [Number(value), []]));
+  for (const mark of [FLOAT_64, UINT_64, INT_64])
+    for (const one of longNumbers(stored, mark))
+      sources.get(Number(one.value))?.push(one);
+  for (const { at, value } of floats) {
+    const [source, ...others] = sources.get(Number(value));
+    const other = others.find((one) => one.value !== source?.value);
+    if (other)
+      throw new InvalidArgumentError(`the change would round ${source?.value} and ${other.value} to one number`);
+    if (source)
+      written.set(stored.subarray(source.at, source.at + 9), at);
+  }
+  return written;
+}
+function* longNumbers(packed, mark) {
+  for (let at = packed.indexOf(mark);at >= 0 && at + 8 < packed.length; at = packed.indexOf(mark, at + 1)) {
+    const value = viewOf(packed)[mark === FLOAT_64 ? "getFloat64" : mark === INT_64 ? "getBigInt64" : "getBigUint64"](at + 1);
+    const size = Math.abs(Number(value));
+    if (size >= 2 ** 53 && size <= 2 ** 64)
+      yield { at, value: BigInt(value) };
+  }
+}
+function numbered(json) {
+  const numbers = [];
+  return { tree: JSON.parse(replaceNumbers(json, (number) => String(numbers.push(number) - 1))), numbers };
+}
+function replaceNumbers(json, replace) {
+  let count = 0;
+  return text(json).replace(STRING_OR_NUMBER, (token) => token.startsWith('"') ? token : replace(token, count++));
+}
+function pairNumbers(before, after, old, next, found) {
+  if (typeof old === "number" && typeof next === "number") {
+    if (rounded(before.numbers[old]) === after.numbers[next])
+      found.set(next, before.numbers[old]);
+    return;
+  }
+  const isAlike = Array.isArray(old) ? isDeepStrictEqual(decoded3(before, old), decoded3(after, next)) : isPlain(old) && isPlain(next);
+  if (!isAlike)
+    return;
+  for (const [name, part] of Object.entries(old))
+    pairNumbers(before, after, part, Reflect.get(next, name), found);
+}
+function decoded3({ numbers }, part) {
+  return JSON.parse(JSON.stringify(part ?? null, (_, one) => typeof one === "number" ? Number(numbers[one]) : one));
+}
+function rounded(number) {
+  return JSON.stringify(Number(number));
+}
+function isRounded(number) {
+  return number.replace(/\D/g, "").length >= LONG_DIGITS && rounded(number) !== number;
+}
+function mayHaveLongNumber(json) {
+  const step = LONG_DIGITS / 2;
+  const isOfNumber = (byte) => byte >= 46 && byte <= 57;
+  for (let at = step;at < json.length; at += step)
+    if (isOfNumber(json[at]) && isOfNumber(json[at - step]))
+      return true;
+  return false;
+}
+var STRING_OR_NUMBER, LONG_DIGITS = 16, LONG_NUMBERS, FLOAT_64 = 203, UINT_64 = 207, INT_64 = 211;
+var init_unseen_parts = __esm(() => {
+  init_bytes();
+  init_errors2();
+  init_lost_values();
+  STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+  LONG_NUMBERS = /-?\d[\d.]{15}[\d.eE+-]*/g;
+});
+
+// src/client/object-origins.ts
+import { isDeepStrictEqual as isDeepStrictEqual2 } from "node:util";
+
+class ObjectOrigins {
+  #root;
+  #origins = new Map;
+  #tags = new Map;
+  #unwatchers = [];
+  #copied = [];
+  #copiedWith = new Map;
+  constructor(value, stored, seen) {
+    this.#root = this.#add(value, stored, seen, "$");
+  }
+  watch() {
+    if (![...this.#root?.parts.values() ?? []].some(({ isPartial }) => isPartial))
+      return this;
+    const confusing = confusingNames(this.#origins.values());
+    for (const [object, origin] of this.#origins) {
+      if (!isPlain(object))
+        continue;
+      if (Object.keys(object).some((name) => confusing.has(name)))
+        this.#tag(object, origin);
+      this.#watch(object, origin.unread);
+    }
+    return this;
+  }
+  unwatch(result) {
+    for (const unwatch of this.#unwatchers.splice(0))
+      unwatch();
+    const all = [...this.#origins.values()];
+    this.#copied = all.filter(({ seen, unread }) => isPlain(seen) && unread.size === 0 && Object.keys(seen).length > 0);
+    for (const origin of this.#copied)
+      for (const text of fieldTexts(origin.seen)) {
+        if (!this.#copiedWith.has(text))
+          this.#copiedWith.set(text, []);
+        this.#copiedWith.get(text).push(origin);
+      }
+    const formers = new Map([[result, this.#root]]);
+    for (const [object, former] of formers) {
+      const origin = this.#untag(object) ?? former;
+      if (origin !== undefined)
+        origin.isPresent = true;
+      for (const [name, part] of partsOf(object))
+        if (typeof part === "object" && part !== null)
+          formers.set(part, origin?.parts.get(name));
+    }
+  }
+  restored(result, next) {
+    return this.#restored(result, next, this.#root, "$", []);
+  }
+  #add(value, stored, seen, path) {
+    const isAlike = isPlain(stored) ? isPlain(seen) : itemsOf(stored) !== null && itemsOf(seen) !== null;
+    if (!isAlike || this.#origins.has(value))
+      return;
+    const isPartial = hasUnseenParts(stored, seen);
+    const origin = {
+      stored,
+      seen,
+      path,
+      isPartial,
+      parts: new Map,
+      unread: new Set,
+      isKept: false,
+      isPresent: false
+    };
+    this.#origins.set(typeof value === "object" && value !== null ? value : {}, origin);
+    if (itemsOf(stored)?.length !== itemsOf(seen)?.length)
+      return origin;
+    const values = partsOf(value);
+    const olds = partsOf(stored);
+    for (const [name, part] of partsOf(seen)) {
+      const found = this.#add(values.get(name), olds.get(name), part, pathOf(path, name));
+      if (found !== undefined)
+        origin.parts.set(name, found);
+    }
+    return origin;
+  }
+  #tag(object, origin) {
+    const tag = Symbol(`unknown fields of ${origin.path}`);
+    Reflect.set(object, tag, undefined);
+    this.#tags.set(tag, origin);
+    this.#unwatchers.push(() => Reflect.deleteProperty(object, tag));
+  }
+  #untag(object) {
+    const tags = isPlain(object) ? Object.getOwnPropertySymbols(object).filter((tag) => this.#tags.has(tag)) : [];
+    for (const tag of tags)
+      Reflect.deleteProperty(object, tag);
+    const all = [this.#origins.get(object), ...tags.map((tag) => this.#tags.get(tag))].filter((one) => !!one);
+    if (all.length === 0)
+      return;
+    for (const one of all)
+      one.isKept = one.isPresent = true;
+    const origin = all.reduce(spreadOver);
+    this.#origins.set(object, origin);
+    return origin;
+  }
+  #watch(object, unread) {
+    for (const [name, field] of Object.entries(Object.getOwnPropertyDescriptors(object))) {
+      if (!field.configurable || !field.writable || !field.enumerable)
+        continue;
+      let isWatched = true;
+      const set = (value) => {
+        field.value = value;
+      };
+      const get = () => {
+        if (isWatched)
+          unread.delete(name);
+        return field.value;
+      };
+      unread.add(name);
+      Object.defineProperty(object, name, { get, set });
+      this.#unwatchers.push(() => {
+        isWatched = false;
+        if (Object.getOwnPropertyDescriptor(object, name)?.get === get)
+          Reflect.defineProperty(object, name, field);
+      });
+    }
+  }
+  #restored(given, next, former, path, above) {
+    if (typeof next !== "object" || above.includes(next))
+      return next;
+    const own = this.#origins.get(given);
+    const items = itemsOf(next);
+    const givens = partsOf(given);
+    const inside = [...above, next];
+    const restoredIn = (origin, name, part) => this.#restored(givens.get(name), part, origin?.parts.get(name), pathOf(path, name), inside);
+    if (items !== null) {
+      const origin = own ?? former;
+      const isSame = isDeepStrictEqual2(origin?.seen, next);
+      if (isSame && itemsOf(origin.stored).length !== items.length)
+        return origin.isPartial ? origin.stored : next;
+      if (!isSame && origin?.isPartial && itemsOf(origin.seen) !== null && items.length > 0)
+        throw new InvalidArgumentError(`the change would erase the parts of ${origin.path} that the schema leaves out; let it keep them, as z.looseObject does`);
+      const all = items.map((item, at) => restoredIn(origin, at, item));
+      if (all.every((item, at) => item === items[at]))
+        return next;
+      return next instanceof Map ? new Map(all) : next instanceof Set ? new Set(all) : all;
+    }
+    if (!isPlain(next))
+      return next;
+    const origin = own ?? this.#predecessor(next, isPlain(former?.seen) ? former : undefined, path);
+    const fields = Object.entries(next).map(([name, part]) => [name, restoredIn(origin, name, part)]);
+    const unseen = unseenFields(origin).filter(([name]) => !Object.hasOwn(next, name));
+    const isSame = unseen.length === 0 && fields.every(([name, part]) => part === next[name]);
+    return isSame ? next : Object.fromEntries([...fields, ...unseen]);
+  }
+  #predecessor(next, former, path) {
+    const isCopied = former?.unread.size === 0;
+    if (isCopied && isDeepStrictEqual2(former.seen, next))
+      return former;
+    const origin = former?.isKept && !isCopied ? undefined : former;
+    const isRead = origin !== undefined && origin.unread.size < Object.keys(origin.seen).length;
+    const likeness = isRead ? equalCount(origin.seen, next, origin.unread) : 0;
+    const fieldCount = Object.keys(next).length;
+    const unseen = unseenFields(origin);
+    const equalCountMin = isRead ? likeness + 1 : Number(origin === undefined);
+    const source = this.#candidates(next, equalCountMin).find((other) => {
+      if (other === former || !(other.isPartial || origin?.isPartial))
+        return false;
+      const seen = other.seen;
+      const count = equalCount(seen, next);
+      if (count < equalCountMin)
+        return false;
+      const names = Object.keys(seen);
+      if (origin === undefined && other.isPresent && count < names.length)
+        return false;
+      const isAlike = names.every((name) => Object.hasOwn(next, name)) || 2 * count > Math.min(names.length, fieldCount);
+      return isAlike && !isDeepStrictEqual2(unseenFields(other), unseen);
+    });
+    if (source === undefined)
+      return origin;
+    throw new InvalidArgumentError(`${path} may be a copy of ${source.path}, so it is unclear which of the fields that the schema leaves out belong to it; move or change the object itself, or let the schema keep the fields, as z.looseObject does`);
+  }
+  #candidates(next, equalCountMin) {
+    if (equalCountMin === 0)
+      return this.#copied;
+    const lists = fieldTexts(next).map((text) => this.#copiedWith.get(text) ?? []);
+    return lists.sort((a, b) => a.length - b.length).slice(0, lists.length - equalCountMin + 1).flat();
+  }
+}
+function confusingNames(origins) {
+  const names = new Set;
+  const firsts = new Map;
+  for (const origin of origins) {
+    const unseen = unseenFields(origin);
+    for (const name of isPlain(origin.seen) ? Object.keys(origin.seen) : []) {
+      if (!firsts.has(name))
+        firsts.set(name, unseen);
+      else if (!names.has(name) && !isDeepStrictEqual2(firsts.get(name), unseen))
+        names.add(name);
+    }
+  }
+  return names;
+}
+function spreadOver(first, last) {
+  const both = (side) => ({ ...first[side], ...last[side] });
+  return { ...last, stored: both("stored"), seen: both("seen"), parts: new Map([...first.parts, ...last.parts]) };
+}
+function fieldTexts(object) {
+  return Object.entries(object).map(([name, value]) => `${name}:${typeof value === "object" ? "" : String(value)}`);
+}
+function unseenFields(origin) {
+  if (origin === undefined || !isPlain(origin.stored))
+    return [];
+  return Object.entries(origin.stored).filter(([name]) => !Object.hasOwn(origin.seen, name));
+}
+function equalCount(one, other, unread) {
+  let count = 0;
+  for (const name in one) {
+    if (unread?.has(name))
+      continue;
+    if (typeof one[name] === "object" ? isDeepStrictEqual2(one[name], other[name]) : one[name] === other[name])
+      count++;
+  }
+  return count;
+}
+function partsOf(value) {
+  return new Map(isPlain(value) ? Object.entries(value) : itemsOf(value)?.entries());
+}
+function pathOf(path, name) {
+  return path + (typeof name === "number" ? `[${name}]` : stepOf(name));
+}
+var init_object_origins = __esm(() => {
+  init_errors2();
+  init_lost_values();
+  init_unseen_parts();
+});
+
+// src/client/stored-dates.ts
+import { isDeepStrictEqual as isDeepStrictEqual3 } from "node:util";
 function verdictWithDates(schema, value, mayHaveDates = true, mayWait = true) {
   const first = attempt(schema, value);
   if (!mayHaveDates && !("then" in first) && first.issues === undefined)
@@ -8799,8 +9152,8 @@ function watchedDate(one, note) {
 }
 function differing(tried, before, after) {
   const converted = [...tried].filter((one) => !(partAt(after, one) instanceof LookAlike));
-  const changed = converted.filter((one) => !isDeepStrictEqual(partAt(before, one), partAt(after, one)));
-  return changed.length > 0 || converted.length < tried.size || isDeepStrictEqual(before, after) ? changed : converted;
+  const changed = converted.filter((one) => !isDeepStrictEqual3(partAt(before, one), partAt(after, one)));
+  return changed.length > 0 || converted.length < tried.size || isDeepStrictEqual3(before, after) ? changed : converted;
 }
 function changeInnermost(places, change) {
   const changed = new Set;
@@ -8852,152 +9205,8 @@ var init_stored_dates = __esm(() => {
   };
 });
 
-// src/client/unseen-parts.ts
-import { isDeepStrictEqual as isDeepStrictEqual2 } from "node:util";
-function hasUnseenParts(stored, seen, above = []) {
-  if (stored === seen || typeof stored !== "object" || above.includes(stored))
-    return false;
-  above.push(stored);
-  const hasAny = isPlain(stored) && isPlain(seen) ? inFields(stored, seen, above) : inItems(stored, seen, above);
-  above.pop();
-  return hasAny;
-}
-function inFields(stored, seen, above) {
-  for (const name in stored)
-    if (Object.hasOwn(seen, name) ? hasUnseenParts(stored[name], seen[name], above) : stored[name] !== undefined)
-      return true;
-  return false;
-}
-function inItems(stored, seen, above) {
-  const all = itemsOf(stored);
-  const known = itemsOf(seen);
-  if (all === null || known === null)
-    return false;
-  if (all.length === known.length)
-    return all.some((one, at) => hasUnseenParts(one, known[at], above));
-  return all.length > 0 && known.some((kept) => all.every((one) => hasUnseenParts(one, kept, above)));
-}
-function withUnseenParts(stored, seen, next, path = "$") {
-  if (!hasUnseenParts(stored, seen))
-    return next;
-  if (isPlain(stored) && isPlain(seen)) {
-    if (!isPlain(next))
-      return next;
-    const fields = new Map(Object.entries(next));
-    for (const [name, old] of Object.entries(stored)) {
-      if (fields.has(name))
-        fields.set(name, withUnseenParts(old, seen[name], next[name], path + stepOf(name)));
-      else if (!Object.hasOwn(seen, name))
-        fields.set(name, old);
-    }
-    return Object.fromEntries(fields);
-  }
-  if (isDeepStrictEqual2(seen, next)) {
-    const isPaired = Array.isArray(stored) && Array.isArray(seen) && stored.length === seen.length;
-    return isPaired ? seen.map((one, at) => withUnseenParts(stored[at], one, one, `${path}[${at}]`)) : stored;
-  }
-  if (!itemsOf(next)?.length)
-    return next;
-  throw new InvalidArgumentError(`the change would erase the parts of ${path} that the schema leaves out; let it keep them, as z.looseObject does`);
-}
-function itemsOf(value) {
-  if (Array.isArray(value))
-    return value;
-  return value instanceof Map || value instanceof Set ? [...value] : null;
-}
-function withDigitsOf(stored, written) {
-  if (!mayHaveLongNumber(stored) || !text(stored).match(LONG_NUMBERS)?.some(isRounded))
-    return written;
-  const [before, after] = [numbered(stored), numbered(written)];
-  const unmoved = new Map;
-  pairNumbers(before, after, before.tree, after.tree, unmoved);
-  const sources = new Map;
-  for (const one of before.numbers)
-    sources.set(rounded(one), (sources.get(rounded(one)) ?? new Set).add(one));
-  const restored = (number, at) => {
-    const [source = number, ...others] = unmoved.has(at) ? [unmoved.get(at)] : sources.get(number) ?? [];
-    if (![source, ...others].some(isRounded))
-      return number;
-    if (others.length === 0)
-      return source;
-    throw new InvalidArgumentError(`the change would round ${source} and ${others[0]} to one number`);
-  };
-  return utf8(replaceNumbers(written, restored));
-}
-function withIntegersOf(stored, written) {
-  const floats = [...longNumbers(written, FLOAT_64)];
-  if (floats.length === 0)
-    return written;
-  const sources = new Map(floats.map(({ value }) => [Number(value), []]));
-  for (const mark of [FLOAT_64, UINT_64, INT_64])
-    for (const one of longNumbers(stored, mark))
-      sources.get(Number(one.value))?.push(one);
-  for (const { at, value } of floats) {
-    const [source, ...others] = sources.get(Number(value));
-    const other = others.find((one) => one.value !== source?.value);
-    if (other)
-      throw new InvalidArgumentError(`the change would round ${source?.value} and ${other.value} to one number`);
-    if (source)
-      written.set(stored.subarray(source.at, source.at + 9), at);
-  }
-  return written;
-}
-function* longNumbers(packed, mark) {
-  for (let at = packed.indexOf(mark);at >= 0 && at + 8 < packed.length; at = packed.indexOf(mark, at + 1)) {
-    const value = viewOf(packed)[mark === FLOAT_64 ? "getFloat64" : mark === INT_64 ? "getBigInt64" : "getBigUint64"](at + 1);
-    const size = Math.abs(Number(value));
-    if (size >= 2 ** 53 && size <= 2 ** 64)
-      yield { at, value: BigInt(value) };
-  }
-}
-function numbered(json) {
-  const numbers = [];
-  return { tree: JSON.parse(replaceNumbers(json, (number) => String(numbers.push(number) - 1))), numbers };
-}
-function replaceNumbers(json, replace) {
-  let count = 0;
-  return text(json).replace(STRING_OR_NUMBER, (token) => token.startsWith('"') ? token : replace(token, count++));
-}
-function pairNumbers(before, after, old, next, found) {
-  if (typeof old === "number" && typeof next === "number") {
-    if (rounded(before.numbers[old]) === after.numbers[next])
-      found.set(next, before.numbers[old]);
-    return;
-  }
-  const isAlike = Array.isArray(old) ? isDeepStrictEqual2(decoded3(before, old), decoded3(after, next)) : isPlain(old) && isPlain(next);
-  if (!isAlike)
-    return;
-  for (const [name, part] of Object.entries(old))
-    pairNumbers(before, after, part, Reflect.get(next, name), found);
-}
-function decoded3({ numbers }, part) {
-  return JSON.parse(JSON.stringify(part ?? null, (_, one) => typeof one === "number" ? Number(numbers[one]) : one));
-}
-function rounded(number) {
-  return JSON.stringify(Number(number));
-}
-function isRounded(number) {
-  return number.replace(/\D/g, "").length >= LONG_DIGITS && rounded(number) !== number;
-}
-function mayHaveLongNumber(json) {
-  const step = LONG_DIGITS / 2;
-  const isOfNumber = (byte) => byte >= 46 && byte <= 57;
-  for (let at = step;at < json.length; at += step)
-    if (isOfNumber(json[at]) && isOfNumber(json[at - step]))
-      return true;
-  return false;
-}
-var STRING_OR_NUMBER, LONG_DIGITS = 16, LONG_NUMBERS, FLOAT_64 = 203, UINT_64 = 207, INT_64 = 211;
-var init_unseen_parts = __esm(() => {
-  init_bytes();
-  init_errors2();
-  init_lost_values();
-  STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-  LONG_NUMBERS = /-?\d[\d.]{15}[\d.eE+-]*/g;
-});
-
 // src/client/values.ts
-import { isDeepStrictEqual as isDeepStrictEqual3 } from "node:util";
+import { isDeepStrictEqual as isDeepStrictEqual4 } from "node:util";
 function storedUse(remedies) {
   const remedy = `. A schema also checks reads, so it must accept its own stored output: ${remedies}, or \`migrate\` older values`;
   return { what: "the stored value", remedy };
@@ -9065,13 +9274,13 @@ class Values {
   async #encodeAwaited(given, output) {
     const content = await given;
     const verdict = await attempt(this.#schema, content);
-    if (!("value" in verdict) || !isDeepStrictEqual3(verdict.value, output))
+    if (!("value" in verdict) || !isDeepStrictEqual4(verdict.value, output))
       refusePromises(given, output);
     return this.#encodeOutput(content, output);
   }
   #ifReadAs(stored, expected, use) {
     const judged = (read) => {
-      if (isDeepStrictEqual3(this.#plain(this.encodeUnchecked(read)), this.#plain(expected)))
+      if (isDeepStrictEqual4(this.#plain(this.encodeUnchecked(read)), this.#plain(expected)))
         return stored;
       throw new SchemaError(`${use.what} is changed by the schema once more${use.remedy}`, []);
     };
@@ -9095,7 +9304,7 @@ class Values {
     const valid = outputOf(verdictOf(schema, input), WRITTEN);
     if (valid instanceof Promise)
       this.#isSynchronous = false;
-    else if (this.#isSynchronous === null && isDeepStrictEqual3(input, value))
+    else if (this.#isSynchronous === null && isDeepStrictEqual4(input, value))
       this.#isSynchronous = true;
     if (isCopied || !(valid instanceof Promise))
       return valid;
@@ -9129,8 +9338,14 @@ class Values {
   }
   async decodeOld(bytes, key) {
     const value = await this.decode(this.#allocates ? bytes : bytes.slice(), key);
-    const isPartial = this.#schema !== null && hasUnseenParts(this.#plain(bytes), value);
-    return { bytes, value, visible: isPartial ? this.encodeUnchecked(value) : null };
+    const stored = this.#schema === null ? value : this.#plain(bytes);
+    if (!hasUnseenParts(stored, value))
+      return { bytes, value, origins: null };
+    return {
+      bytes,
+      value,
+      origins: new ObjectOrigins(value, stored, this.#plain(this.encodeUnchecked(value))).watch()
+    };
   }
   async encodeUpdated(given, old) {
     if (this.#schema === null) {
@@ -9138,10 +9353,11 @@ class Values {
       const value = this.codecName === "json" && mayContainDate(bytes) ? this.#plain(bytes) : given;
       return { bytes: this.withDigitsOf(old?.bytes, bytes), value };
     }
+    old?.origins?.unwatch(given);
     const value = await this.#validatedForWrite(this.#schema, given);
     let bytes = await this.#encodeOutput(given, value);
-    if (old?.visible)
-      bytes = await this.#withUnseen(this.#plain(old.bytes), old.visible, bytes);
+    if (old?.origins)
+      bytes = await this.#withUnseen(old.origins, given, bytes);
     return { bytes: this.withDigitsOf(old?.bytes, bytes), value };
   }
   async encodeMigrated(value) {
@@ -9149,10 +9365,13 @@ class Values {
       return this.encodeUnchecked(value);
     const output = await outputOf(verdictWithDates(this.#schema, value), WRITTEN);
     const bytes = await this.#encodeOutput(value, output);
-    return hasUnseenParts(value, output) ? this.#withUnseen(value, bytes, bytes) : bytes;
+    if (!hasUnseenParts(value, output))
+      return bytes;
+    const seen = this.#plain(bytes);
+    return this.#withUnseen(new ObjectOrigins(seen, value, seen), seen, bytes);
   }
-  #withUnseen(whole, visible, next) {
-    const merged = withUnseenParts(whole, this.#plain(visible), this.#plain(next));
+  #withUnseen(origins, given, next) {
+    const merged = origins.restored(given, this.#plain(next));
     return this.#ifReadAs(this.encodeUnchecked(merged), next, WITH_UNSEEN);
   }
   withDigitsOf(old, next) {
@@ -9242,6 +9461,7 @@ var init_values = __esm(() => {
   init_keys();
   init_known_options();
   init_lost_values();
+  init_object_origins();
   init_result_json();
   init_stored_dates();
   init_unseen_parts();
@@ -9261,8 +9481,8 @@ var init_values = __esm(() => {
 
 // src/client/find/found-pages.ts
 async function fetchFound(calls, values, options, unsent) {
-  const query = { type: "find", takesMissing: true, ...wireQuery(options), ...unsent };
-  const { entries, cursor, previous = null, index, examined = 0 } = await calls.query(query, options, "found");
+  const query = { type: "find", takesMissing: true, ...wireOptions(options), ...unsent };
+  const { entries, cursor, previous = null, index, examined } = await calls.query(query, options, "found");
   return { entries: receivedEntries(entries, values, options.keysOnly === true), cursor, previous, index, examined };
 }
 async function* loopPages(fetch, options) {
@@ -9270,7 +9490,8 @@ async function* loopPages(fetch, options) {
     throw new InvalidArgumentError("before gives a single page, so a loop and delete refuse it; await the query");
   let { limit: left = Number.MAX_SAFE_INTEGER, after, offset } = options;
   for (let size = LOOP_ENTRIES_MIN;; size = Math.min(2 * size, LOOP_ENTRIES_MAX)) {
-    const { entries, cursor } = await fetch({ ...options, limit: Math.min(left, size), after, offset }, true);
+    const limit = left % 1 > 0 ? left : Math.min(left, typeof offset === "number" ? 1 : size);
+    const { entries, cursor } = await fetch({ ...options, limit, after, offset }, true);
     yield entries;
     left -= entries.length;
     if (cursor === null || left <= 0)
@@ -9325,12 +9546,164 @@ var init_found_pages = __esm(() => {
   STORED2 = new Values({ codec: bytes });
 });
 
+// src/core/given-options.ts
+function isRecord(value) {
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !ArrayBuffer.isView(value);
+}
+var OPERATORS;
+var init_given_options = __esm(() => {
+  init_errors();
+  OPERATORS = "eq ne in gt gte lt lte startsWith endsWith contains exists search words phrase".split(" ");
+});
+
+// src/client/find/conditions.ts
+function is(operators) {
+  if (!hasFields(operators))
+    throw new InvalidArgumentError("is() takes operators, as in is({ gte: 5 })");
+  return marked(operators);
+}
+function trusted(where) {
+  return where === undefined ? where : withMarks(where, 0);
+}
+function marked(operators) {
+  return { ...operators, [MARK2]: true };
+}
+function withMarks(where, depth) {
+  if (depth > DEPTH_MAX)
+    throw new InvalidArgumentError("the filter of trusted() is nested too deeply");
+  if (Array.isArray(where))
+    return where.map((part) => withMarks(part, depth + 1));
+  if (!hasFields(where) || seemsEmpty(where) || Object.hasOwn(where, MARK2))
+    throw new InvalidArgumentError("trusted() takes a filter in a plain object, as in trusted({ age: { gte: 18 } })");
+  const fields = Object.entries(where).map(([name, given]) => {
+    if (LOGICAL_OPERATORS.includes(name))
+      return [name, withMarks(given, depth + 1)];
+    return [name, hasFields(given) ? marked(given) : given];
+  });
+  return Object.fromEntries(fields);
+}
+function checkConditions(options) {
+  const where = checkedFilter(options.where, "where", 0, true);
+  return where === options.where ? options : { ...options, where };
+}
+function checkedFilter(where, place, depth, isRequired) {
+  if (typeof where !== "object" || where === null || Array.isArray(where))
+    return where;
+  if (depth > DEPTH_MAX)
+    throw refusal2(`${place.slice(0, 200)}…`, "is nested too deeply");
+  if (Object.hasOwn(where, MARK2))
+    throw refusal2(place, "names no field; write { field: is({ … }) }");
+  let checked = where;
+  for (const name in where) {
+    const given = where[name];
+    const inner = `${place}.${name.slice(0, 64)}`;
+    if (name === "$search") {
+      if (typeof given !== "string")
+        throw refusal2(inner, "is a string; leave it out to find all values");
+    } else if (given === undefined)
+      throw refusal2(inner, "is undefined; leave it out, or write is({ exists: false }) to find values without it");
+    else if (LOGICAL_OPERATORS.includes(name)) {
+      const parts = checkedParts(given, inner, depth + 1, isRequired && name === "$and");
+      if (parts !== given)
+        checked = { ...checked, [name]: parts };
+    } else if (isRequired && isOpenRange(given)) {
+      const { [name]: _, ...others } = checked;
+      checked = others;
+    } else
+      checkCondition(given, inner, name);
+  }
+  return checked;
+}
+function checkedParts(given, place, depth, isRequired) {
+  if (!Array.isArray(given))
+    return checkedFilter(given, place, depth, isRequired);
+  const parts = given.map((part, at) => checkedFilter(part, `${place}[${at}]`, depth, isRequired));
+  return parts.every((part, at) => part === given[at]) ? given : parts;
+}
+function isOpenRange(given) {
+  if (!hasFields(given) || !Object.hasOwn(given, MARK2))
+    return false;
+  return Object.values(given).every((one) => one === undefined) && /^gte?,lte?$/.test(Object.keys(given).sort().join());
+}
+function checkCondition(given, place, name) {
+  if (Array.isArray(given))
+    throw refusal2(place, "is a list; for one of several values write is({ in: […] })");
+  if (!hasFields(given))
+    return checkOperand(given, place);
+  const operators = Object.keys(given);
+  if (!Object.hasOwn(given, MARK2) && operators.join() !== "eq")
+    throw refusal2(place, plainAdvice(name, given));
+  let isEmpty = true;
+  for (const operator of operators) {
+    const operand = given[operator];
+    isEmpty &&= operand === undefined || operator === "caseSensitive";
+    const inner = `${place}.${operator.slice(0, 64)}`;
+    if (operator === "in" && Array.isArray(operand))
+      for (const one of operand)
+        checkOperand(one, inner);
+    else
+      checkOperand(operand, inner);
+  }
+  const missing = isEmpty ? operators.find((operator) => given[operator] === undefined) : undefined;
+  if (missing !== undefined)
+    throw refusal2(`${place}.${missing.slice(0, 64)}`, "is undefined; leave the condition out, or give it a value");
+}
+function checkOperand(operand, place) {
+  if (typeof operand !== "object")
+    return;
+  if (operand === null)
+    throw refusal2(place, "is null; write is({ exists: false }) to find values without it, or is({ exists: true }) for the others");
+  if (!(operand instanceof Date))
+    throw refusal2(place, `is a string, a number, a boolean or a Date, not ${Object.prototype.toString.call(operand)}`);
+  const loss = refusalOfYear(operand);
+  if (loss !== null)
+    throw new InvalidArgumentError(`JSON would lose ${loss} in ${place}; use a nearer date`);
+}
+function plainAdvice(name, given) {
+  const names = Object.keys(given);
+  const operators = names.map((one) => one.replace(/^\$/, ""));
+  if (names.length === 0 || !operators.every((one) => one === "caseSensitive" || OPERATORS.includes(one))) {
+    const nested = names.find((one, at) => one === operators[at]);
+    const path = nested === undefined ? "" : `; a nested field is a path such as ${shown(`${name}.${nested}`)}`;
+    return `is a plain object; write a value, or operators in is({ … })${path}`;
+  }
+  const field = /^[\w$]{1,64}$/.test(name) ? name : shown(name);
+  const condition = names.map((one, at) => `${operators[at]}: ${shown(given[one])}`).join(", ");
+  return `is a plain object; for operators write ${field}: is({ ${condition} }), or trusted(filter) for a stored filter; use neither on an object from a request`;
+}
+function shown(operand, isItem = false) {
+  if (Array.isArray(operand) && !isItem) {
+    const items = operand.slice(0, SHOWN_ITEMS_MAX).map((one) => shown(one, true));
+    return `[${[...items, ...operand.length > items.length ? ["…"] : []].join(", ")}]`;
+  }
+  if (operand instanceof Date)
+    return `new Date(${JSON.stringify(operand)})`;
+  if (typeof operand === "string")
+    return JSON.stringify(operand.length > 64 ? `${operand.slice(0, 64)}…` : operand);
+  if (typeof operand === "bigint")
+    return `${operand}n`;
+  return Object(operand) === operand ? "…" : String(operand);
+}
+function hasFields(value) {
+  return typeof value === "object" && Object.prototype.toString.call(value) === "[object Object]";
+}
+function refusal2(place, problem) {
+  return new InvalidArgumentError(`${place} ${problem}`);
+}
+var MARK2, SHOWN_ITEMS_MAX = 8;
+var init_conditions = __esm(() => {
+  init_given_options();
+  init_errors2();
+  init_lost_values();
+  init_narrowing();
+  MARK2 = Symbol.for("envelopedb.condition");
+});
+
 // src/client/find/nearest.ts
 async function nearest2(calls, values, field, vector, given) {
   calls.requirePresent();
   refuseStructured(values.codecName);
-  const options = checkOptions("nearest", given);
-  checkConditions(options.where);
+  const options = checkConditions(checkOptions("nearest", given));
   const isList = Array.isArray(vector) ? vector.every((one) => typeof one === "number") : ArrayBuffer.isView(vector);
   if (!isList)
     throw new InvalidArgumentError("a vector is an array of numbers or a Float32Array");
@@ -9347,6 +9720,7 @@ var init_nearest = __esm(() => {
   init_errors2();
   init_known_options();
   init_retrying_caller();
+  init_conditions();
   init_found_pages();
   init_query_json();
 });
@@ -9437,7 +9811,7 @@ function beginsWith2({ entries: [first] }, key) {
 function queryOfKey(key, query) {
   const { where = {}, includeMissing, index } = query;
   const required = includeMissing === true ? [] : orderedFields(query);
-  const ordered = required.map((one) => ({ [typeof one === "string" ? one : one.field]: { exists: true } }));
+  const ordered = required.map((one) => ({ [typeof one === "string" ? one : one.field]: is({ exists: true }) }));
   const walk = { where: withoutIndex({ $and: [where, ...ordered] }), prefix: key, index, scan: true };
   return { ...picked(query, CALL_OPTIONS), ...walk, keysOnly: true, limit: 1 };
 }
@@ -9467,6 +9841,7 @@ var init_delete_found = __esm(() => {
   init_narrowing();
   init_stopped_midway();
   init_while_locked();
+  init_conditions();
   init_found_pages();
   init_stored_page();
   CALL_OPTIONS = ["timeoutMs", "signal", "traceparent"];
@@ -9481,14 +9856,6 @@ var init_delete_found = __esm(() => {
     "after",
     "before"
   ];
-});
-
-// src/core/given-options.ts
-function isRecord(value) {
-  return typeof value === "object" && value !== null && !Array.isArray(value) && !ArrayBuffer.isView(value);
-}
-var init_given_options = __esm(() => {
-  init_errors();
 });
 
 // src/core/text/json-path.ts
@@ -10114,11 +10481,11 @@ var init_paged_items = __esm(() => {
 
 // src/client/find/totals.ts
 async function countFound(calls, options) {
-  const query = { type: "countFound", takesMissing: true, ...wireQuery({ ...options, ...UNPAGED }) };
+  const query = { type: "countFound", takesMissing: true, ...wireOptions({ ...options, ...UNPAGED }) };
   return (await calls.query(query, options, "counted")).count;
 }
 async function countFoundBy(calls, options, field) {
-  const selection = wireQuery({ ...options, ...UNPAGED });
+  const selection = wireOptions({ ...options, ...UNPAGED });
   const query = { type: "countFoundBy", field: checkedText(field), takesMissing: true, ...selection };
   const { groups } = await calls.query(query, options, "grouped");
   return addedByGroup(groups.map(({ value, count }) => [value, count]));
@@ -10126,7 +10493,7 @@ async function countFoundBy(calls, options, field) {
 async function aggregateFound(calls, options, name, field, given = {}) {
   const { by, ...terms } = checkOptions(`find(…).${name}`, given);
   const asked = { function: name, field: checkedText(field), by: by === undefined ? null : checkedText(by) };
-  const query = { type: "aggregate", ...asked, ...wireQuery({ ...options, ...UNPAGED }) };
+  const query = { type: "aggregate", ...asked, ...wireOptions({ ...options, ...UNPAGED }) };
   const { result, groups } = await calls.query(query, { ...options, ...terms }, "aggregated");
   const resultOf = name === "min" || name === "max" ? scalarOf : JSON.parse;
   if (result !== null)
@@ -10175,6 +10542,7 @@ var init_queries = __esm(() => {
   init_errors2();
   init_known_options();
   init_narrowing();
+  init_conditions();
   init_caller_frames();
   init_delete_found();
   init_found_pages();
@@ -10265,10 +10633,9 @@ var init_queries = __esm(() => {
       if (!this.#calls.isInTransaction)
         this.#calls.requirePresent();
       refuseStructured(this.#values.codecName);
-      const options = checkOptions("find", this.#options);
-      checkConditions(options.where);
+      const options = checkConditions(checkOptions("find", this.#options));
       const { after, before } = options;
-      return after === "" || before === "" || before === null ? { ...options, after: after || null, before: before || undefined } : options;
+      return after === "" || before === "" ? { ...options, after: after || null, before: before || null } : options;
     }
   };
 });
@@ -10846,6 +11213,7 @@ var init_past_calls = __esm(() => {
       return (await this.caller.perform(call, options, ["results"])).results;
     }
     pages(options, since) {
+      this.caller.outerCalls.noteCall();
       return scanPages(this.caller, { ...wireScan(this.bucket, options), type: "scanAt", at: this.#point(), since }, options);
     }
     async count(options = {}) {
@@ -11224,9 +11592,16 @@ async function validField(values, key, stored, steps, field) {
     writable: true,
     configurable: true
   });
-  const valid = await validated(values, key, JSON_CODEC.encode(whole));
-  const output = steps.reduce(partOf, decodeJson(valid));
+  const read = await values.decode(await validated(values, key, JSON_CODEC.encode(whole)), key);
+  if (isLeftOut(read, steps) && isLeftOut(await values.decode(stored, key), steps))
+    throw new InvalidArgumentError(`the schema leaves out the field ${JSON.stringify(steps.join("."))}, so no read would show it; correct the path, or add the field to the schema; nothing was changed`);
+  const output = steps.reduce(partOf, decodeJson(values.encodeUnchecked(read)));
   return output === undefined ? decodeJson(field) : output;
+}
+function isLeftOut(value, [step, ...rest]) {
+  if (step === undefined)
+    return false;
+  return isPlain(value) && !Object.hasOwn(value, step) || isLeftOut(partOf(value, step), rest);
 }
 function partOf(value, step) {
   const isContainer = typeof step === "string" ? isPlain(value) : Array.isArray(value);
@@ -13253,13 +13628,122 @@ var init_attempt_updates = __esm(() => {
   init_update();
 });
 
+// src/client/transaction/write-failures.ts
+class WriteFailures {
+  #causes = null;
+  #reported = null;
+  #isOver = false;
+  get hasAny() {
+    return this.#causes !== null;
+  }
+  get unhandled() {
+    if (this.#causes === null)
+      return null;
+    const unseen = [...this.#causes].filter(([write]) => !write.isHandled).map(([, cause]) => cause);
+    const causes = [...unseen, ...this.#reported?.values() ?? []];
+    if (causes.length === 0)
+      return null;
+    const [cause] = causes;
+    const why = cause instanceof Error ? `: ${cause.message}` : "";
+    const message = `a write through tx has failed, and an await or a catch is missing, so nothing was done${why}`;
+    return new InvalidArgumentError(message, undefined, cause);
+  }
+  watched(result, source = null) {
+    const write = new WatchedWrite(this, source, (resolve, reject) => {
+      result.then(resolve, (cause) => {
+        if (!this.#isOver)
+          this.#note(write, cause);
+        reject(cause);
+      });
+    });
+    return write;
+  }
+  end() {
+    this.#isOver = true;
+    if (this.hasAny && listening.delete(this) && listening.size === 0)
+      WriteFailures.#listen(false);
+  }
+  #note(write, cause) {
+    listening.add(this);
+    WriteFailures.#listen(true);
+    this.#reported ??= new Map;
+    this.#causes ??= new Map;
+    this.#causes.set(write, cause);
+    Promise.prototype.then.call(write, undefined, NOTHING3);
+  }
+  static #listen(isOn) {
+    const events = globalThis.process;
+    if (typeof events?.listenerCount !== "function" || isOn === isListening)
+      return;
+    isListening = isOn;
+    events[isOn ? "prependListener" : "off"]("unhandledRejection", WriteFailures.#onUnhandled);
+    events[isOn ? "on" : "off"]("rejectionHandled", WriteFailures.#onHandled);
+  }
+  static #onUnhandled(cause, promise) {
+    const owners = [...listening].filter((one) => [...one.#causes.values()].includes(cause));
+    for (const owner of owners)
+      owner.#reported.set(promise, cause);
+    if (owners.length > 0 || process.listenerCount("unhandledRejection") > 1)
+      return;
+    rejectionsReported().then(() => {
+      WriteFailures.#listen(false);
+      throw cause;
+    });
+  }
+  static #onHandled(promise) {
+    for (const one of listening)
+      one.#reported.delete(promise);
+  }
+}
+function rejectionsReported() {
+  return new Promise((resolve) => SET_IMMEDIATE === undefined ? resolve() : SET_IMMEDIATE(resolve));
+}
+var SET_IMMEDIATE, NOTHING3 = () => {
+  return;
+}, listening, isListening = false, WatchedWrite;
+var init_write_failures = __esm(() => {
+  init_errors2();
+  SET_IMMEDIATE = Object.hasOwn(globalThis.setImmediate ?? {}, "clock") ? undefined : globalThis.setImmediate;
+  listening = new Set;
+  WatchedWrite = class WatchedWrite extends Promise {
+    static [Symbol.species] = Promise;
+    #failures;
+    #source;
+    #isHandled = false;
+    constructor(failures, source, start) {
+      super(start);
+      this.#failures = failures;
+      this.#source = source;
+    }
+    get isHandled() {
+      return this.#isHandled;
+    }
+    then(fulfilled, rejected) {
+      const next = super.then(fulfilled, rejected);
+      if (typeof rejected !== "function")
+        return this.#failures.watched(next, this);
+      for (let write = this;write !== null; write = write.#source)
+        write.#isHandled = true;
+      return next;
+    }
+    finally(run) {
+      return this.#failures.watched(super.then().finally(run), this);
+    }
+  };
+});
+
 // src/client/transaction/attempt.ts
 class TransactionAttempt {
   link;
   head;
   writtenBuckets = [];
-  lateWrite = null;
+  failures = new WriteFailures;
   onEnd = [];
+  #lateWrite = null;
+  #requestCount = 0;
+  #writeCount = 0;
+  #takenCount = 0;
+  #seriesCount = 0;
   #last = NO_STEP;
   #open = null;
   #stepCount = 0;
@@ -13273,13 +13757,34 @@ class TransactionAttempt {
   get needsCommit() {
     return this.writtenBuckets.length > 0 && this.link.draft?.hasWrites !== false;
   }
+  get missingWrite() {
+    return this.#lateWrite ?? this.failures.unhandled;
+  }
+  call(method, handle, args) {
+    const requestCount = this.#requestCount;
+    const writeCount = this.#writeCount;
+    const takenCount = this.#takenCount;
+    const seriesCount = this.#seriesCount;
+    const result = method.apply(handle, args);
+    if (this.#isClosed || !(result instanceof Promise))
+      return result;
+    const writes = this.#writeCount - writeCount;
+    const isRead = writes === 0 && this.#requestCount > requestCount;
+    const isDone = writes === 1 && this.#takenCount > takenCount && this.#seriesCount === seriesCount;
+    return isRead || isDone ? result : this.failures.watched(result);
+  }
+  noteSeries() {
+    this.#seriesCount += 1;
+  }
   noteWrite(bucket) {
+    this.#writeCount += 1;
     if (this.#isClosed)
       this.#noteLateWrite();
     else if (!this.writtenBuckets.includes(bucket))
       this.writtenBuckets.push(bucket);
   }
   writing(steps) {
+    this.#writeCount += 1;
     if (this.#isClosed)
       this.#noteLateWrite();
     const result = steps();
@@ -13289,21 +13794,30 @@ class TransactionAttempt {
     return result;
   }
   #noteLateWrite() {
-    this.lateWrite ??= new InvalidArgumentError("a write through tx came after the transaction's function had returned, so an await is missing, as in forEach(async …) or before a helper; nothing was done");
+    this.#lateWrite ??= new InvalidArgumentError("a write through tx came after the transaction's function had returned, so an await is missing, as in forEach(async …) or before a helper; nothing was done");
   }
   operate(bucket, operation) {
+    this.#requestCount += 1;
     this.#updates?.note(bucket, operation);
     const reply = this.#idleDraft(bucket, operation.key)?.run(bucket, operation, this.link.channel);
-    return typeof reply === "object" ? reply : this.#operateInOrder(bucket, operation);
+    if (typeof reply !== "object")
+      return this.#operateInOrder(bucket, operation);
+    if (operation.type !== "get")
+      this.#takenCount += 1;
+    return reply;
   }
   update(calls, update) {
     this.#updates ??= new AttemptUpdates;
     return this.#updates.run(calls, update);
   }
   addAtOnce(job, send) {
-    return this.#idleDraft(job.bucket, EMPTY_BYTES)?.addJob(job, send, this.link.channel) === null;
+    const isTaken = this.#idleDraft(job.bucket, EMPTY_BYTES)?.addJob(job, send, this.link.channel) === null;
+    if (isTaken)
+      this.#takenCount += 1;
+    return isTaken;
   }
   async ask(request, type) {
+    this.#requestCount += 1;
     return this.inOrder(() => this.link.reply(request, type));
   }
   begin() {
@@ -13335,11 +13849,19 @@ class TransactionAttempt {
     this.#open = null;
     this.#stepCount += 1;
     const result = this.#last.then(run);
-    this.#last = result.then(() => this.#stepCount--, (cause) => {
+    this.#last = result.then(() => {
+      this.#stepCount -= 1;
+      if (this.link.hasReadPending)
+        microtasksEnded()?.then(() => this.#noteOtherWait());
+    }, (cause) => {
       this.#stepCount -= 1;
       this.link.failure ??= failureFrom(cause);
     });
     return result;
+  }
+  #noteOtherWait() {
+    if (this.#stepCount === 0 && !this.#isClosed)
+      this.link.noteOuterCall();
   }
   #idleDraft(bucket, key) {
     return this.#stepCount > 0 || this.#isClosed ? null : this.link.draftFor(bucket, key);
@@ -13385,6 +13907,7 @@ var init_attempt = __esm(() => {
   init_errors2();
   init_key_calls();
   init_attempt_updates();
+  init_write_failures();
   STEP_BYTES_MAX = 64 * 1024;
   NO_STEP = Promise.resolve();
   NEXT_TICK = Object.hasOwn(globalThis.process?.nextTick ?? {}, "clock") ? undefined : globalThis.process?.nextTick;
@@ -13631,6 +14154,7 @@ class AttemptLink {
   #isRouted;
   #isCommitting = false;
   #wasOutrun = false;
+  #hasMixedStates = false;
   constructor(caller, channel, transaction, deadline, last) {
     this.#caller = caller;
     this.#calls = caller.openCalls.enclosing;
@@ -13639,7 +14163,7 @@ class AttemptLink {
     this.transaction = transaction;
     this.isRepeated = last !== null;
     this.#isRouted = last !== null;
-    const isDraft = channel.permits !== null && (last === null || last.#wasOutrun && !last.isRepeated);
+    const isDraft = channel.permits !== null && (last === null || last.#wasOutrun && !last.isRepeated && !last.#hasMixedStates);
     this.#draft = isDraft ? new Draft : null;
     const isContended = last?.channel === channel && CONTENTION.has(last.failure.code);
     this.#locks = isContended ? last.#draft?.locks(last.#isCommitting) : undefined;
@@ -13649,6 +14173,19 @@ class AttemptLink {
   }
   get mustConfirm() {
     return this.#draft?.mustConfirm === true;
+  }
+  get hasReadPending() {
+    return this.#draft?.mark?.isPending === true;
+  }
+  noteOuterCall() {
+    if (!this.hasReadPending)
+      return;
+    this.#hasMixedStates = true;
+    this.failure ??= errorFrom(CHANGED);
+  }
+  refuseMixedStates() {
+    if (this.#hasMixedStates)
+      throw this.failure;
   }
   draftFor(bucket, key) {
     if (!this.#isRouted)
@@ -13847,7 +14384,7 @@ function leaderFor(routes, request) {
 function nodeLost(reason) {
   return new UnavailableError(`the transaction has lost its node (${reason}); nothing was done`);
 }
-var CONTENTION, RATE_PAUSE_MS = 50, NO_LOCKS, NOTHING_SENT, CONFLICT;
+var CONTENTION, RATE_PAUSE_MS = 50, NO_LOCKS, NOTHING_SENT, CHANGED, CONFLICT;
 var init_attempt_link = __esm(() => {
   init_assert();
   init_bytes();
@@ -13860,10 +14397,8 @@ var init_attempt_link = __esm(() => {
   CONTENTION = new Set(["CONFLICT", "DEADLOCK"]);
   NO_LOCKS = [];
   NOTHING_SENT = { kind: "reply", reply: { type: "done", durability: "sync" } };
-  CONFLICT = {
-    kind: "reply",
-    reply: { type: "error", code: "CONFLICT", message: CHANGED_MESSAGE, retry: "decide" }
-  };
+  CHANGED = { type: "error", code: "CONFLICT", message: CHANGED_MESSAGE, retry: "decide" };
+  CONFLICT = { kind: "reply", reply: CHANGED };
 });
 
 // src/client/transaction/attempt-queue.ts
@@ -13951,10 +14486,12 @@ class AttemptView {
   attempt;
   #caller;
   #run;
+  #gate;
   #only;
   constructor(caller, run, attempt) {
     this.#caller = caller;
     this.#run = run;
+    this.#gate = new CallGate(run);
     this.attempt = attempt;
   }
   bucket(bucket, options = {}) {
@@ -13962,13 +14499,14 @@ class AttemptView {
     const values = bucket instanceof TypedBucket ? TypedBucket.valuesOf(bucket) : new Values(options);
     const name = nameOf(bucket);
     this.#only = (this.#only ?? name) === name && this.#only !== null ? name : null;
-    return new AttemptBucket(new AttemptCalls(this.#caller, name, this.#run), values);
+    const handle = new AttemptBucket(new AttemptCalls(this.#caller, name, this.#run), values);
+    return new Proxy(handle, this.#gate);
   }
   queue(queue, options = {}) {
     if (queue instanceof TypedQueue)
       checkOptions("a handle in a transaction", options);
     const calls = TypedQueue.callsOf(queue) ?? new QueueCalls(this.#caller, queue, options);
-    return new AttemptQueue(calls, this.#run);
+    return new Proxy(new AttemptQueue(calls, this.#run), this.#gate);
   }
   outside(work) {
     return this.#caller.outerCalls.outside(async () => {
@@ -13977,6 +14515,7 @@ class AttemptView {
       const confirming = this.#run.confirmEachRead();
       if (confirming !== null)
         await confirming;
+      this.#run.link.refuseMixedStates();
       return await work();
     });
   }
@@ -13990,6 +14529,23 @@ class AttemptView {
     for (let start = 0;start < all.length; start += TRANSACTION_LOCKS_MAX + 1) {
       await this.#run.ask({ ...lock, keys: all.slice(start, start + TRANSACTION_LOCKS_MAX + 1) }, "done");
     }
+  }
+}
+
+class CallGate {
+  #attempt;
+  constructor(attempt) {
+    this.#attempt = attempt;
+  }
+  get(handle, name) {
+    const member = handle[name];
+    if (typeof member !== "function" || name === "constructor")
+      return member;
+    return (...args) => {
+      const result = this.#attempt.call(member, handle, args);
+      const isHandle = typeof result === "object" && result !== null && !(result instanceof Promise || ("next" in result));
+      return isHandle ? new Proxy(result, this) : result;
+    };
   }
 }
 function nameOf(bucket) {
@@ -14041,6 +14597,10 @@ var init_attempt_view = __esm(() => {
     }
     get isInTransaction() {
       return true;
+    }
+    whole(given, steps) {
+      this.attempt.noteSeries();
+      return super.whole(given, steps);
     }
     writing(steps) {
       return this.attempt.writing(steps);
@@ -14106,7 +14666,7 @@ async function send(attempt, claim, deadline) {
     return deadlineError(deadline, false, null);
   if (deadline.remainingMs === 1)
     return new AbortedError("the transaction ran out of time; nothing was done");
-  const failure = attempt.lateWrite ?? attempt.link.failure;
+  const failure = attempt.missingWrite ?? attempt.link.failure;
   if (failure !== null)
     return failure;
   const sent = attempt.link.commit(claim?.once ?? null);
@@ -14170,6 +14730,7 @@ class Transactions {
     const options = checkOptions("call", given);
     if (this.#caller.outerCalls.isGuarded)
       throw new InvalidArgumentError("transactions cannot be nested, because the inner one would commit by itself; pass tx to the inner function, or wrap the call in tx.outside(() => …)");
+    this.#caller.outerCalls.noteCall();
     if (typeof work !== "function")
       throw new InvalidArgumentError("a transaction is a function");
     if (this.#caller.isClosed)
@@ -14242,15 +14803,16 @@ class Transactions {
   async #attempt(attempt, work, deadline) {
     const { link } = attempt;
     const { outerCalls } = this.#caller;
-    const outerReads = new Set;
-    const endGuard = () => outerCalls.end(outerReads);
-    const ending = await deadline.race(call(attempt, () => outerCalls.guard(outerReads, work), endGuard));
+    const guard = outerCalls.begin(() => link.noteOuterCall());
+    const endGuard = () => outerCalls.end(guard);
+    const ending = await deadline.race(call(attempt, () => outerCalls.guard(guard, work), endGuard));
     endGuard();
+    attempt.failures.end();
     let isCommitted = false;
     if (ending === null)
       link.failure = tooLate(deadline, null);
     else if ("value" in ending) {
-      link.failure ??= attempt.lateWrite ?? uncheckedRead(outerReads, attempt);
+      link.failure ??= attempt.missingWrite ?? uncheckedRead(guard.buckets, attempt);
       if (link.failure === null && attempt.needsCommit) {
         link.failure = await commit(this.#caller, attempt, deadline);
         isCommitted = link.failure === null;
@@ -14289,6 +14851,8 @@ async function call(attempt, work, onEnd) {
   } finally {
     onEnd();
     await attempt.close(!hasThrown);
+    if (!hasThrown && link.failure === null && attempt.failures.hasAny)
+      await rejectionsReported();
   }
 }
 function uncheckedRead(outerReads, { writtenBuckets }) {
@@ -14317,6 +14881,7 @@ var init_transactions = __esm(() => {
   init_attempt_link();
   init_attempt_view();
   init_commit();
+  init_write_failures();
   OUTAGE = new Set([
     "UNAVAILABLE",
     "OVERLOADED",
@@ -14338,7 +14903,12 @@ function withoutPlace(options) {
   const { name: _name, shard: _shard, width: _width, slots: _slots, ...settings } = options;
   return settings;
 }
+function isPromise(row, value) {
+  return value !== undefined && (row.name === "consistency" || PROMISES.has(row.name) && isSet(row, value));
+}
 function isKept({ field }, found, wanted) {
+  if (field === "consistency")
+    return (found.consistency ?? "raft") === wanted.consistency;
   if (field === "integrity")
     return found.integrity === wanted.integrity;
   if (field !== "durability")
@@ -14485,7 +15055,7 @@ var init_channel_database = __esm(() => {
       }
     }
     async #refuseWeaker(name, wanted, options) {
-      const asked = BUCKET_SETTINGS.filter((row) => PROMISES.has(row.name) && isSet(row, wanted[row.field] ?? row.type.unset));
+      const asked = BUCKET_SETTINGS.filter((row) => isPromise(row, wanted[row.field]));
       const found = asked.length === 0 ? undefined : (await this.#list(options)).find((one) => one.name === name);
       const lacking = found && asked.find((row) => !isKept(row, found, wanted));
       if (lacking === undefined)
@@ -14639,6 +15209,7 @@ async function connect(target, more) {
 
 // src/client.ts
 init_errors2();
+init_conditions();
 init_keys();
 
 // src/client/structured-codec.ts
@@ -14762,7 +15333,9 @@ export {
   decodeTuple,
   encodeTuple,
   errorOf,
+  is,
   json,
   structured,
-  text2 as text
+  text2 as text,
+  trusted
 };

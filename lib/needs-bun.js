@@ -92,9 +92,11 @@ export const {
   decodeTuple,
   encodeTuple,
   errorOf,
+  is,
   json,
   open,
   salvage,
   structured,
   text,
+  trusted,
 } = installed;
