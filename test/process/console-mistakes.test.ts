@@ -175,6 +175,12 @@ describe.skipIf(CHROMIUM === null)("mistakes in the console", () => {
     await it.page.locator(row("a")).waitFor();
   });
 
+  test("Find shows the plan of its query, with markup as text", async () => {
+    await using it = await visit(`find?bucket=towns&scan=1&where=${encodeURIComponent('{"motto":"<b>"}')}`);
+    await it.page.locator("summary", { hasText: "Plan" }).click();
+    expect(await it.page.locator("details pre").textContent()).toContain('\n  tested on values: motto = "<b>"\n');
+  });
+
   test("Where says that it takes no is(…)", async () => {
     await using it = await visit("find?bucket=towns");
     await find(it, { Where: "{ rank: is({ gte: 5 }) }" });

@@ -16,7 +16,13 @@ const ON_KEYS: ReadonlySet<RequestType> = new Set(["operation", "batch"]);
 /** These writes are idempotent, and therefore sent like reads. */
 const REPEATABLE_WRITES: ReadonlySet<RequestType> = new Set(["createIndex", "clearJobs"]);
 /** These read the settings of a bucket, which no commit changes. */
-const OF_SETTINGS: ReadonlySet<RequestType> = new Set(["checkQueues", "setBucket", "listIndexes", "listSchemas"]);
+const OF_SETTINGS: ReadonlySet<RequestType> = new Set([
+  "checkQueues",
+  "setBucket",
+  "listIndexes",
+  "listSchemas",
+  "explain",
+]);
 /** These read a fixed moment of the past, which no later commit can make untrue. */
 const OF_PAST: ReadonlySet<RequestType> = new Set(["readAt", "countAt"]);
 

@@ -8,7 +8,7 @@ import { showKey } from "../../core/text/shown-bytes.ts";
 import { visibleJson, visibleText } from "../../core/text/visible-text.ts";
 import { chosenBucket, go, link, type PageProps } from "../address.ts";
 import { ApiError, bucketPath, bytesOf, get, listBuckets, may, send } from "../api.ts";
-import { type Entry, find, type Found } from "../find-api.ts";
+import { type Entry, explain, find, type Found } from "../find-api.ts";
 import { fieldColumns, type FieldRow } from "../json-fields.ts";
 import { POLL_MS } from "../live.ts";
 import { BucketChoice } from "../parts/bucket-choice.tsx";
@@ -329,6 +329,7 @@ function Results(props: ResultsProps): VNode {
   const turn = (step: number, place: typeof address): void =>
     go("find", { ...first, page: String(shown + step), ...place });
   const rows = first.rows ?? ROW_COUNTS[0]!;
+  const [isExplained, setExplained] = useState(false);
   const head = useRef<HTMLDivElement>(null);
   const isAnswered = (page.data ?? page.error) !== undefined;
   useLayoutEffect(() => {
@@ -343,6 +344,10 @@ function Results(props: ResultsProps): VNode {
         <>
           {warning !== undefined && <Failure error={new Error(warning)} />}
           <FoundTable bucket={bucket} query={queryIn(address)} entries={entries} />
+          <details onToggle={(event) => setExplained(event.currentTarget.open)} open={isExplained}>
+            <summary>Plan</summary>
+            {isExplained && <Plans {...props} />}
+          </details>
         </>
       ))}
       <div class="toolbar end">
@@ -363,6 +368,17 @@ function Results(props: ResultsProps): VNode {
       </div>
     </Card>
   );
+}
+
+function Plans({ bucket, address, indexes }: ResultsProps): VNode {
+  const { where, scan, index, order } = queryIn(address);
+  const load = () => explain(bucket, where, { scan, index, ...order });
+  return whenLoaded(useLoaded(link("find", address), load, { revision: indexes.length }), ({ plans }) => (
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, so the keyboard must reach it
+    <pre class="value" tabIndex={0}>
+      {plans.split("\n").map(visibleText).join("\n")}
+    </pre>
+  ));
 }
 
 function FoundTable(props: {

@@ -1,5 +1,6 @@
 /** Routes for indexes and queries. The schemas give the types; the shared functions check the rest. */
 import { z } from "zod";
+import { text } from "../../../core/bytes/bytes.ts";
 import { OPERATORS } from "../../../core/given-options.ts";
 import { parseExact } from "../../../core/text/exact-json.ts";
 import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
@@ -57,6 +58,24 @@ const FILTER = {
 const SCAN = z.boolean().optional().describe("Lets the query read all keys if no index fits.");
 const COUNTED = { ...FILTER, scan: SCAN, offset: z.int().min(0).optional().describe("A count ignores it.") };
 const ORDER_FIELD = z.union([z.string(), z.strictObject({ field: z.string(), reverse: z.boolean().optional() })]);
+const PAGE = z.strictObject({
+  ...FILTER,
+  scan: SCAN,
+  orderBy: z
+    .union([z.string(), z.array(ORDER_FIELD)])
+    .optional()
+    .describe("A field, a list of fields, or `$relevance` for the best hits of a search first."),
+  reverse: z.boolean().optional(),
+  includeMissing: z
+    .boolean()
+    .optional()
+    .describe("With false, values that lack a field of orderBy are left out. Otherwise they come last."),
+  limit: z.int().min(1).optional().describe(`Default: 100. At most ${LIMIT_MAX}.`),
+  offset: z.int().min(0).optional().describe("Skips so many matches. It is refused beside a cursor."),
+  after: z.string().nullable().optional().describe("The cursor of the previous page."),
+  before: z.string().nullable().optional().describe("The field previous of the next page."),
+  keysOnly: z.boolean().optional(),
+});
 const GROUP_VALUE = z.unknown().describe("A string, number or boolean.");
 const RESULT = z.unknown().describe("A number, or the value that min or max has found. Only a sum is never null.");
 const USED = z.string().nullable().describe("The index that was used; null if the keys were scanned.");
@@ -106,24 +125,7 @@ export const FIND_ROUTES: readonly Route[] = [
   route("find", "POST /v1/buckets/{bucket}/find", {
     summary: "One page of the JSON values that match a query",
     ...QUERY,
-    body: z.strictObject({
-      ...FILTER,
-      scan: SCAN,
-      orderBy: z
-        .union([z.string(), z.array(ORDER_FIELD)])
-        .optional()
-        .describe("A field, a list of fields, or `$relevance` for the best hits of a search first."),
-      reverse: z.boolean().optional(),
-      includeMissing: z
-        .boolean()
-        .optional()
-        .describe("With false, values that lack a field of orderBy are left out. Otherwise they come last."),
-      limit: z.int().min(1).optional().describe(`Default: 100. At most ${LIMIT_MAX}.`),
-      offset: z.int().min(0).optional().describe("Skips so many matches. It is refused beside a cursor."),
-      after: z.string().nullable().optional().describe("The cursor of the previous page."),
-      before: z.string().nullable().optional().describe("The field previous of the next page."),
-      keysOnly: z.boolean().optional(),
-    }),
+    body: PAGE,
     reply: z.object({
       entries: z.array(ENTRY),
       cursor: z.string().nullable().describe("Null on the last page."),
@@ -132,10 +134,19 @@ export const FIND_ROUTES: readonly Route[] = [
       examined: z.int().describe("The values that were read for this page."),
     }),
     handle: async ({ params, body, caller }) => {
-      const query = split({ ...body, after: body.after || null, before: body.before || undefined });
-      const found = await askAbout(caller, "find", { ...params, ...query });
+      const found = await askAbout(caller, "find", { ...params, ...splitPage(body) });
       const { entries, cursor, previous = null, index, examined = 0 } = found;
       return { entries: entries.map((entry) => entryJson(entry, body.keysOnly)), cursor, previous, index, examined };
+    },
+  }),
+  route("explain", "POST /v1/buckets/{bucket}/explain", {
+    summary: "The plans of a page, as text for people",
+    ...QUERY,
+    body: PAGE,
+    reply: z.object({ plans: z.string().describe("Its form may change in any release.") }),
+    handle: async ({ params, body, caller }) => {
+      const { json } = await askAbout(caller, "explain", { ...params, ...splitPage(body) });
+      return { plans: JSON.parse(text(json)) };
     },
   }),
   route("countFound", "POST /v1/buckets/{bucket}/count", {
@@ -215,4 +226,9 @@ function split<Body extends { prefix?: string | undefined; prefixBase64?: string
 
 function indexJson(index: ReplyIndex): z.input<typeof INDEX> {
   return { ...parsedIndex(index), prefixes: index.prefixes.map((prefix) => bytesJson("prefix", prefix)) };
+}
+
+/** An empty cursor is no cursor. */
+function splitPage(body: z.infer<typeof PAGE>): ReturnType<typeof split> {
+  return split({ ...body, after: body.after || null, before: body.before || undefined });
 }
