@@ -603,6 +603,8 @@ interface Query<Found, Path = string, T = unknown> extends Promise<FoundPage<Fou
      * needs the setting `changes`. Leaving the loop or closing the database ends it, and `signal` does with CANCELLED.
      */
     live(options?: CallOptions): AsyncIterableIterator<FoundPage<Found>>;
+    /** Tells how the page would be found, without reading it. The text is for people, and may change in any release. */
+    explain(): Promise<string>;
     /** Counts all matches, whatever the limit, the offset and the cursors are. The totals below cover the same ones. */
     count(): Promise<number>;
     /**

@@ -3551,6 +3551,7 @@ var init_find_request_format = __esm(() => {
     nearest: [63, { deadlineMs, bucket: bucket2, field: name, vector: bytes2, ...OPTIONS2 }],
     countFoundBy: [71, { deadlineMs, bucket: bucket2, field: name, ...QUERY }],
     aggregate: [105, { deadlineMs, bucket: bucket2, ...AGGREGATE2 }],
+    explain: [111, { deadlineMs, bucket: bucket2, ...OPTIONS2 }],
     findIn: [98, { deadlineMs, transaction: count, bucket: bucket2, ...QUERY }],
     countFoundIn: [99, { deadlineMs, transaction: count, bucket: bucket2, ...QUERY }],
     countFoundByIn: [100, { deadlineMs, transaction: count, bucket: bucket2, field: name, ...QUERY }],
@@ -5910,7 +5911,13 @@ var init_outer_calls = __esm(() => {
   init_errors2();
   ON_KEYS = new Set(["operation", "batch"]);
   REPEATABLE_WRITES = new Set(["createIndex", "clearJobs"]);
-  OF_SETTINGS = new Set(["checkQueues", "setBucket", "listIndexes", "listSchemas"]);
+  OF_SETTINGS = new Set([
+    "checkQueues",
+    "setBucket",
+    "listIndexes",
+    "listSchemas",
+    "explain"
+  ]);
   OF_PAST = new Set(["readAt", "countAt"]);
   GUARDS = Symbol.for("envelopedb.guards");
   shared2 = globalThis;
@@ -10538,12 +10545,14 @@ function termsOf(call, argument) {
 }
 var BucketQuery;
 var init_queries = __esm(() => {
+  init_bytes();
   init_captured();
   init_errors2();
   init_known_options();
   init_narrowing();
   init_conditions();
   init_caller_frames();
+  init_retrying_caller();
   init_delete_found();
   init_found_pages();
   init_live_pages();
@@ -10595,6 +10604,12 @@ var init_queries = __esm(() => {
           throw new InvalidArgumentError("a transaction sees one moment, so it has no live queries; await the query");
         return { ...this.#checked(), ...termsOf("live()", argument) };
       });
+    }
+    async explain(argument) {
+      const options = { ...this.#checked(), ...termsOf("explain()", argument) };
+      const { caller, bucket } = this.#calls;
+      const request = bucketRead(caller, { type: "explain", bucket, ...wireOptions(options) });
+      return JSON.parse(text((await caller.perform(request, options, ["document"])).json));
     }
     async count(argument) {
       return countFound(this.#calls, { ...this.#checked(), ...termsOf("count()", argument) });
