@@ -9,6 +9,7 @@ import { scaled } from "../../scale.ts";
 
 const TRANSFERS = scaled(5_000);
 const CLIENTS = 64;
+const AUDITS_MIN = 4;
 const ACCOUNTS = Array.from({ length: 1_000 }, (_, i) => `account:${i}`);
 const BALANCE = 100;
 
@@ -31,9 +32,13 @@ test(`a failover during ${TRANSFERS} transfers: each is done once, every sum is 
   await using db = await connect({ nodes, timeoutMs: 60_000 });
   const expected = new Map(ACCOUNTS.map((key) => [key, BALANCE]));
   await db.bucket("0").putMany(expected);
-  let [begun, ended] = [0, 0];
+  const sums: number[] = [];
+  let ended = 0;
+  let isKilled = false;
+  // On any machine, the transfers last until the kill and the audits have happened among them.
+  const isOver = (): boolean => ended >= TRANSFERS && isKilled && sums.length >= AUDITS_MIN;
   const transfers = async (): Promise<void> => {
-    for (; begun++ < TRANSFERS; ended++) {
+    for (; !isOver(); ended++) {
       const first = random.below(ACCOUNTS.length);
       const [from, to] = [ACCOUNTS[first]!, ACCOUNTS[(first + random.between(1, 50)) % ACCOUNTS.length]!];
       const [amount, isLocking] = [random.between(1, 9), random.chance(0.2)];
@@ -46,9 +51,8 @@ test(`a failover during ${TRANSFERS} transfers: each is done once, every sum is 
       expected.set(from, expected.get(from)! - amount).set(to, expected.get(to)! + amount);
     }
   };
-  const sums: number[] = [];
   const audits = async (): Promise<void> => {
-    for (; ended < TRANSFERS; await Bun.sleep(50)) await db.transaction(async (tx) => sums.push(await total(tx)));
+    for (; !isOver(); await Bun.sleep(50)) await db.transaction(async (tx) => sums.push(await total(tx)));
   };
   const failover = async (): Promise<number> => {
     await until(() => ended > TRANSFERS / 4);
@@ -58,12 +62,11 @@ test(`a failover during ${TRANSFERS} transfers: each is done once, every sum is 
     await abandoned("BEGIN TIMEOUT 600000");
     expect(await abandoned("LOCK EXCLUSIVE a b c d e f g h i j k l")).toBe("OK");
     await cluster.kill(leader);
-    expect(ended).toBeLessThan(TRANSFERS);
+    isKilled = true;
     return leader;
   };
   const [killed] = await Promise.all([failover(), audits(), ...Array.from({ length: CLIENTS }, transfers)]);
 
-  expect(sums.length).toBeGreaterThan(3);
   expect(new Set(sums)).toEqual(new Set([ACCOUNTS.length * BALANCE]));
   expect(await db.bucket("0").getMany(ACCOUNTS)).toEqual([...expected.values()]);
   using survivor = textClient(nodes[(killed + 1) % nodes.length]!);
