@@ -4,7 +4,7 @@
  *   lib       lib/            committed, because an installation from a git URL runs no scripts: the client and the verifier
  *                             as JavaScript, the declarations, the web console, and the threads of bundled applications
  *   console   lib/console.json the web console alone
- *   kernel    src/modules/search/vectors/kernel.json, committed too: the WebAssembly that measures the distances of vectors
+ *   kernel    src/modules/query/vectors/kernel.json, committed too: the WebAssembly that measures the distances of vectors
  *   program   dist/envelopedb the program with everything inside; with --native, dist/envelopedb-native in machine code
  *   client    dist/client/    the package @envelopedb/client, with its tarball in dist/: the client and the verifier alone
  *
@@ -219,7 +219,7 @@ async function buildClient(): Promise<void> {
 const BUILDS: Readonly<Record<string, () => Promise<void>>> = {
   lib: () => buildLib(process.argv[3] ?? join(ROOT, "lib")),
   console: () => buildConsole(join(ROOT, "lib")),
-  kernel: () => buildKernel(process.argv[3] ?? join(ROOT, "src/modules/search/vectors/kernel.json")),
+  kernel: () => buildKernel(process.argv[3] ?? join(ROOT, "src/modules/query/vectors/kernel.json")),
   program: () => buildProgram(process.argv.slice(3)),
   client: buildClient,
 };

@@ -1,6 +1,6 @@
 /**
  * The distance kernel of vector indexes, in AssemblyScript. `bun run build:kernel` compiles it to
- * src/modules/search/vectors/kernel.json. src/modules/search/vectors/quantized-vectors.ts draws the memory of rounded vectors.
+ * src/modules/query/vectors/kernel.json. src/modules/query/vectors/quantized-vectors.ts draws the memory of rounded vectors.
  *
  * No instruction is relaxed, so every processor computes the same distances.
  */

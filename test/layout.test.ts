@@ -92,7 +92,7 @@ const SUBFOLDERS = listsOf({
   env: "threads encryption disk network",
   keys: "strings collections json",
   "keys/collections": "field-expiry sorted-sets streams",
-  modules: "search scripts integrity schemas quorum cache queues",
+  modules: "query scripts integrity schemas quorum cache queues",
   "modules/cache": "shard node",
   "modules/integrity": "shard node ports",
   "modules/queues": "shard node ports",
@@ -100,7 +100,7 @@ const SUBFOLDERS = listsOf({
   "modules/schemas": "ports",
   "modules/scripts": "lua node ports",
   "modules/scripts/lua": "library",
-  "modules/search": "query vectors shard ports",
+  "modules/query": "language totals text plan run vectors shard ports",
   record: "collections rdb ledger strings system",
   server: "port access monitor messages command-api scan admin commands connection binary http resp grpc",
   "server/commands": "connection admin keys strings",
@@ -214,7 +214,7 @@ function partOf(path: string): string {
   return second === "tools" ? `tools/${third}` : second;
 }
 
-/** `src/modules/search/shard.ts` and `src/modules/search/shard/x.ts` → `shard`. */
+/** `src/modules/query/shard.ts` and `src/modules/query/shard/x.ts` → `shard`. */
 function layerOf(path: string): string {
   return path.split("/")[3]?.replace(".ts", "") ?? "";
 }

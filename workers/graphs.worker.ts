@@ -3,8 +3,8 @@ import { workerData } from "node:worker_threads";
 import { diskUnder } from "../src/env/disk/held-disk.ts";
 import { RealClock } from "../src/env/real-clock.ts";
 import { startCollecting } from "../src/env/threads/thread-garbage.ts";
-import type { GraphThreadData } from "../src/modules/search/shard/graph-protocol.ts";
-import { runGraphs } from "../src/modules/search/shard/graph-thread.ts";
+import type { GraphThreadData } from "../src/modules/query/shard/graph-protocol.ts";
+import { runGraphs } from "../src/modules/query/shard/graph-thread.ts";
 
 startCollecting();
 const data = workerData as GraphThreadData;

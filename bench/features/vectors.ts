@@ -13,9 +13,9 @@ import { Readable } from "node:stream";
 import { parseArgs } from "node:util";
 import { text, utf8 } from "../../src/core/bytes/bytes.ts";
 import { open } from "../../src/embedded.ts";
-import { exactDistance } from "../../src/modules/search/vectors/kernel.ts";
-import { VectorSet } from "../../src/modules/search/vectors/vector-set.ts";
-import { readerOf, UNLIMITED } from "../../test/modules/search/vectors/samples.ts";
+import { exactDistance } from "../../src/modules/query/vectors/kernel.ts";
+import { VectorSet } from "../../src/modules/query/vectors/vector-set.ts";
+import { readerOf, UNLIMITED } from "../../test/modules/query/vectors/samples.ts";
 import { memoryBytes, scratchDirectory, untilIdle } from "../support/processes.ts";
 import { printTable } from "../support/table.ts";
 import { median, takeTurns } from "../support/turns.ts";
@@ -87,7 +87,7 @@ function recallOf(found: readonly number[][], truth: readonly number[][]): numbe
   return found.flatMap((hits, i) => hits.filter((hit) => truth[i]!.includes(hit))).length / (found.length * K);
 }
 
-/** A flat set is exact, which test/modules/search/vectors/vector-set.long.test.ts checks. */
+/** A flat set is exact, which test/modules/query/vectors/vector-set.long.test.ts checks. */
 async function truthOf(vectors: readonly Float32Array[], among?: (key: Uint8Array) => boolean): Promise<number[][]> {
   return (await passOver(filled(0, vectors), vectors, among)(0)).found;
 }

@@ -1,6 +1,6 @@
 /** The modules of the HTTP port. */
-import { findMethods } from "../modules/search/ports/grpc.ts";
-import { FIND_ROUTES } from "../modules/search/ports/rest.ts";
+import { findMethods } from "../modules/query/ports/grpc.ts";
+import { FIND_ROUTES } from "../modules/query/ports/rest.ts";
 import type { DATABASE_SERVICE, Methods } from "../server/grpc/database-service.ts";
 import type { HttpModules } from "../server/http-dispatch.ts";
 import { integrityMethods } from "../modules/integrity/ports/grpc.ts";

@@ -3,8 +3,8 @@
  * port-modules.ts and http-modules.ts have the other ones.
  */
 import type { NodeModule } from "../cluster/node-module.ts";
-import { SEARCH } from "../modules/search/node.ts";
-import { FIND_HANDLERS } from "../modules/search/ports/binary.ts";
+import { QUERIES } from "../modules/query/node.ts";
+import { FIND_HANDLERS } from "../modules/query/ports/binary.ts";
 import type { ModuleHandlers } from "../server/binary/module-requests.ts";
 import { LIBRARIES } from "../modules/scripts/node/library-catalog.ts";
 import { SCRIPTS } from "../modules/scripts/node.ts";
@@ -20,7 +20,7 @@ import { QUEUE_HANDLERS } from "../modules/queues/ports/binary.ts";
 
 /** Their parts tick in this order, so a change of it changes the run of every simulator seed. */
 export const NODE_MODULES: readonly NodeModule[] = [
-  SEARCH,
+  QUERIES,
   SCRIPTS,
   QUORUM,
   INTEGRITY,

@@ -1,5 +1,5 @@
 /** The modules of the client port. */
-import { SEARCH_COMMANDS } from "../modules/search/ports/resp.ts";
+import { SEARCH_COMMANDS } from "../modules/query/ports/resp.ts";
 import type { PortModules } from "../server/client-port.ts";
 import { REQUEST_HANDLERS } from "./modules.ts";
 import { SCRIPTING_COMMANDS } from "../modules/scripts/ports/resp.ts";

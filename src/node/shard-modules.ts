@@ -1,7 +1,7 @@
 /** The modules of a thread with shards. Companions are written in the order of the list. */
-import { searchInShard } from "../modules/search/shard.ts";
-import type { GraphLink } from "../modules/search/shard/graph-protocol.ts";
-import { graphThread, type Wake } from "../modules/search/shard/graph-thread.ts";
+import { queriesInShard } from "../modules/query/shard.ts";
+import type { GraphLink } from "../modules/query/shard/graph-protocol.ts";
+import { graphThread, type Wake } from "../modules/query/shard/graph-thread.ts";
 import type { ModuleCommand, ModuleRead } from "../shard/module-parts.ts";
 import type { ShardModule, SideThread } from "../shard/shard-module.ts";
 import type { GraphOptions } from "../shard/shard-options.ts";
@@ -14,7 +14,7 @@ import { SCRIPTS_IN_SHARD } from "../modules/scripts/shard.ts";
 function listWith(graphs?: GraphLink) {
   return [
     INTEGRITY_IN_SHARD,
-    searchInShard(graphs),
+    queriesInShard(graphs),
     SCHEMAS_IN_SHARD,
     CACHE_IN_SHARD,
     SCRIPTS_IN_SHARD,

@@ -17,7 +17,7 @@ import { censusOf, holds } from "./faults/rest.ts";
 import { type Request, transact, WHOLE_SCAN, working, writing } from "./requests.ts";
 import type { SimNode } from "./sim-node.ts";
 import { backupRows, takeMoment, type Task, type Tasks } from "./tasks.ts";
-import { NodeIndexes } from "../modules/search/node.ts";
+import { NodeIndexes } from "../modules/query/node.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, i) => utf8(`wide/${i}`));
 const ALL_KEYS = { ...WHOLE_SCAN, prefix: EMPTY_BYTES, entriesMax: 100, bytesMax: 4096 };

@@ -6,8 +6,8 @@ import { bytes, is, open } from "../../src/embedded.ts";
 import { EmbeddedChannel } from "../../src/embedded/embedded-channel.ts";
 import { JsonDocument } from "../../src/indexing/json-document.ts";
 import { NodeCore } from "../../src/node/node-core.ts";
-import { awkwardDocument } from "../modules/search/query/awkward-documents.ts";
-import { counted, limitVisits } from "../modules/search/query/counted-steps.ts";
+import { awkwardDocument } from "../modules/query/awkward-documents.ts";
+import { counted, limitVisits } from "../modules/query/counted-steps.ts";
 import { scaled } from "../scale.ts";
 import { newSeed } from "../seed.ts";
 

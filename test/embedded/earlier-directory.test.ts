@@ -11,7 +11,7 @@ import { decodeIdentity } from "../../src/cluster/members/identity-format.ts";
 import { cli, contents, serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { LONG_OPEN_TIMEOUTS } from "../long-timeouts.ts";
-import { counted } from "../modules/search/query/counted-steps.ts";
+import { counted } from "../modules/query/counted-steps.ts";
 import { longTest } from "../scale.ts";
 import { until } from "../until.ts";
 

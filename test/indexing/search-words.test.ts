@@ -3,11 +3,11 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { bytesOfString, text, utf8 } from "../../src/core/bytes/bytes.ts";
 import { parseDefinition } from "../../src/indexing/definition.ts";
-import { testOf } from "../../src/modules/search/query/filter.ts";
+import { testOf } from "../../src/modules/query/language/filter.ts";
 import { documentOf } from "../../src/indexing/json-document.ts";
 import { eachWord } from "../../src/indexing/search-words.ts";
 import { cutValue, endOfValue, jsonOfValue } from "../../src/indexing/value-format.ts";
-import { parseWhere } from "../../src/modules/search/query/where.ts";
+import { parseWhere } from "../../src/modules/query/language/where.ts";
 import { longTest, scaled } from "../scale.ts";
 import { newSeed } from "../seed.ts";
 

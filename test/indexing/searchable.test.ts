@@ -5,12 +5,12 @@ import { allocatedBytes } from "../../src/core/bytes/allocation.ts";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { is, open } from "../../src/embedded.ts";
 import { parseDefinition } from "../../src/indexing/definition.ts";
-import { testOf } from "../../src/modules/search/query/filter.ts";
+import { testOf } from "../../src/modules/query/language/filter.ts";
 import { documentOf } from "../../src/indexing/json-document.ts";
-import { planQuery } from "../../src/modules/search/query/planner.ts";
+import { planQuery } from "../../src/modules/query/plan/planner.ts";
 import { distinctSearchableWords, searchableWords } from "../../src/indexing/searchable-words.ts";
-import { parseWhere } from "../../src/modules/search/query/where.ts";
-import { StoreRows } from "../../src/modules/search/shard/store-rows.ts";
+import { parseWhere } from "../../src/modules/query/language/where.ts";
+import { StoreRows } from "../../src/modules/query/shard/store-rows.ts";
 import { longTest, scaled } from "../scale.ts";
 import { newSeed } from "../seed.ts";
 

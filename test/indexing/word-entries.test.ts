@@ -9,7 +9,7 @@ import { ExpectedEntries } from "../../src/indexing/expected-entries.ts";
 import { documentOf } from "../../src/indexing/json-document.ts";
 import { marksOf } from "../../src/indexing/search-words.ts";
 import { searchableWords } from "../../src/indexing/searchable-words.ts";
-import { MemoryRows } from "../modules/search/query/memory-rows.ts";
+import { MemoryRows } from "../modules/query/memory-rows.ts";
 import { scaled } from "../scale.ts";
 import { newSeed } from "../seed.ts";
 

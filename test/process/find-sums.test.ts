@@ -2,7 +2,7 @@
 import { test } from "bun:test";
 import { connect } from "../../src/client.ts";
 import { Random } from "../../src/core/random.ts";
-import { compareAggregate, INDEXES, randomRow, store } from "../modules/search/query/sum-model.ts";
+import { compareAggregate, INDEXES, randomRow, store } from "../modules/query/sum-model.ts";
 import { scaled } from "../scale.ts";
 import { newSeed } from "../seed.ts";
 import { TestCluster } from "./test-cluster.ts";

@@ -2,7 +2,7 @@
 import { test } from "bun:test";
 import { connect } from "../../src/client.ts";
 import { Random } from "../../src/core/random.ts";
-import { walkPages } from "../modules/search/query/ordered-walks.ts";
+import { walkPages } from "../modules/query/ordered-walks.ts";
 import { scaled } from "../scale.ts";
 import { newSeed } from "../seed.ts";
 import { TestCluster } from "./test-cluster.ts";

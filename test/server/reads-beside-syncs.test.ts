@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Database } from "../../src/client/database.ts";
 import { open } from "../../src/embedded.ts";
-import { countFound } from "../../src/modules/search/ports/queries.ts";
+import { countFound } from "../../src/modules/query/ports/queries.ts";
 import { actorAt } from "../../src/sim/clients/index-clients.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { SimulatedClients } from "../costs/simulated-clients.ts";

@@ -1,7 +1,7 @@
 /** The weather `indexes` checks only the code that it runs, so it must take each way that users' queries take. */
 import { expect, spyOn, test } from "bun:test";
 import { KeyBatch } from "../../src/indexing/key-batch.ts";
-import { ShardIndexes } from "../../src/modules/search/shard/shard-indexes.ts";
+import { ShardIndexes } from "../../src/modules/query/shard/shard-indexes.ts";
 import { StepTimer } from "../../src/shard/store/step-timer.ts";
 import { runClusterSim } from "../../src/sim/cluster-sim.ts";
 import { FIRST_SEED } from "../seed.ts";

@@ -11,7 +11,7 @@ type Listener = (bucket: number, settings: ShardSettings) => void;
 export class AppliedSettings {
   /** The buckets with a history, and the spaces of their pages. */
   readonly withHistory = new Set<number>();
-  /** The buckets with a unique index; modules/search/shard/shard-indexes.ts keeps the set. */
+  /** The buckets with a unique index; modules/query/shard/shard-indexes.ts keeps the set. */
   readonly withUnique = new Set<number>();
   /** Only the buckets that have a default expiry. */
   readonly defaultTtlsMs = new Map<number, number>();

@@ -1,7 +1,7 @@
 /** Compares each stretch on which a query has relied (shard/store/stretches.ts) with a walk over its versions. */
 import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
 import { caught } from "../../core/errors.ts";
-import { isOfStrays } from "../../indexing/entry-format.ts";
+import { isOfMistyped } from "../../indexing/entry-format.ts";
 import { isVisible } from "../../record/version.ts";
 import type { CountedRange, CountedSpace, CountedStore, StretchOptions } from "../../shard/store/stretches.ts";
 
@@ -12,7 +12,7 @@ export function checkedStretches(shard: number, onCount: () => void): StretchOpt
     writesMax: 16,
     bytesMax: shard % 3 === 2 ? 1024 : 64 * 1024,
     onUsed(store, space, used, nowMs) {
-      if (!isOfStrays(used[0]!)) onCount();
+      if (!isOfMistyped(used[0]!)) onCount();
       for (const stretch of used) {
         // A damaged file that no read has met yet leaves the truth unknown.
         const count = caught(() => walkedCount(store, space, stretch, nowMs));

@@ -2,7 +2,7 @@
  * Judges the hits, counts and aggregates of random queries. A query is no snapshot: it may miss a document that changes
  * meanwhile, or meet each of its versions. Each function describes the fault, or returns null.
  */
-import type { Aggregated, AskedAggregate } from "../../modules/search/ports/aggregate.ts";
+import type { Aggregated, AskedAggregate } from "../../modules/query/ports/aggregate.ts";
 import { type Doc, valuesOf } from "../checks/document-history.ts";
 import { compareValues, isMatch, orderedFields, type RandomQuery, sortValue } from "./random-documents.ts";
 

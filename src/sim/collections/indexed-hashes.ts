@@ -5,7 +5,7 @@
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { isError } from "../../record/result.ts";
-import { checkIndex, createIndex } from "../../modules/search/ports/indexes.ts";
+import { checkIndex, createIndex } from "../../modules/query/ports/indexes.ts";
 import { call } from "../clients/index-clients.ts";
 import { atNode, write, writing } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";

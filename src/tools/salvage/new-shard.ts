@@ -35,7 +35,7 @@ import { copyOpenTransactions, TORN, tornAfter } from "./transactions.ts";
 import { closedTables } from "../../engine/lsm/close-record.ts";
 import { Manifest } from "../../engine/lsm/manifest.ts";
 import { NewTables, ORIGIN, type ShardHome, WorkShard } from "./work-shard.ts";
-import { ShardIndexes } from "../../modules/search/shard/shard-indexes.ts";
+import { ShardIndexes } from "../../modules/query/shard/shard-indexes.ts";
 
 /** The keys that one step of the build of an index visits. */
 const INDEX_VISITS_MAX = 16_384;

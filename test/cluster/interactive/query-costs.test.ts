@@ -5,7 +5,7 @@ import { Attempt } from "../../../src/cluster/commit/attempt.ts";
 import { LockSet } from "../../../src/cluster/interactive/lock-set.ts";
 import { open } from "../../../src/embedded.ts";
 import * as entryFormat from "../../../src/indexing/entry-format.ts";
-import { ShardIndexes } from "../../../src/modules/search/shard/shard-indexes.ts";
+import { ShardIndexes } from "../../../src/modules/query/shard/shard-indexes.ts";
 import { VersionWalk } from "../../../src/shard/past/version-walk.ts";
 import { GapWalk, KeyGaps } from "../../../src/shard/store/key-gaps.ts";
 import { LONG_CONNECT_TIMEOUTS, LONG_OPEN_TIMEOUTS } from "../../long-timeouts.ts";

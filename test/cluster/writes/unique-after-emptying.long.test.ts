@@ -6,7 +6,7 @@ import { CommandType } from "../../../src/record/command-format.ts";
 import { errorResult } from "../../../src/record/result.ts";
 import { readAtOnce, resolveWith, submit, transact, write, writing } from "../../../src/sim/requests.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
-import { NodeIndexes } from "../../../src/modules/search/node.ts";
+import { NodeIndexes } from "../../../src/modules/query/node.ts";
 
 const put = (key) => writing(CommandType.put, utf8(key), utf8('{"email":"ann"}'));
 const WAYS = {

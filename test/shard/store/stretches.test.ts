@@ -5,7 +5,7 @@ import { COMPANIONS, companionId } from "../../../src/core/companions.ts";
 import { SYSTEM_BUCKET } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
 import { MemoryDisk } from "../../../src/env/disk/memory-disk.ts";
-import { StoreRows } from "../../../src/modules/search/shard/store-rows.ts";
+import { StoreRows } from "../../../src/modules/query/shard/store-rows.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { isVisible } from "../../../src/record/version.ts";
 import { scaled } from "../../scale.ts";

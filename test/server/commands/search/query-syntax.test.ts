@@ -5,10 +5,10 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../../src/core/random.ts";
 import { parseDefinition } from "../../../../src/indexing/definition.ts";
-import { testOf } from "../../../../src/modules/search/query/filter.ts";
+import { testOf } from "../../../../src/modules/query/language/filter.ts";
 import { documentOf } from "../../../../src/indexing/json-document.ts";
-import { planQuery } from "../../../../src/modules/search/query/planner.ts";
-import { parseSearchQuery } from "../../../../src/modules/search/ports/query-syntax.ts";
+import { planQuery } from "../../../../src/modules/query/plan/planner.ts";
+import { parseSearchQuery } from "../../../../src/modules/query/ports/query-syntax.ts";
 import { scaled } from "../../../scale.ts";
 import { FIRST_SEED } from "../../../seed.ts";
 

@@ -1,0 +1,244 @@
+/** The keys of a bucket and the entries of its indexes, at present or at a pinned moment. Shard thread. */
+import { bytesOfString, byteString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { murmur3 } from "../../../core/bytes/murmur3.ts";
+import { COMPANIONS, companionId } from "../../../core/companions.ts";
+import { isAbove, MAX_STAMP, type Stamp, stampOf } from "../../../core/stamp.ts";
+import { isCountable, isOfMistyped } from "../../../indexing/entry-format.ts";
+import { BATCH_KEYS_MAX, type KeyBatch, type QueriedRows } from "../../../indexing/key-batch.ts";
+import {
+  type HashFields,
+  PASSED_PER_VISIT,
+  type Range,
+  type Row,
+  keyOf,
+  type Rows,
+  type Space,
+  type Version,
+  storedValue,
+  type TakeStretch,
+} from "../../../indexing/rows.ts";
+import { type FoundVersion, isVisible, VersionKind } from "../../../record/version.ts";
+import { type BatchedKey, LookUpBatch } from "../../../engine/lsm/look-up-batch.ts";
+import { storedPage } from "../../../shard/collection-versions.ts";
+import { GapWalk } from "../../../shard/store/key-gaps.ts";
+import type { CountedSpace, StretchWalk } from "../../../shard/store/stretches.ts";
+import type { VersionStore } from "../../../shard/store/version-store.ts";
+import { storedHash } from "../../../record/collections/stored-hash.ts";
+import { hasExpiredFields } from "../../../record/collections/field-expiry-format.ts";
+import { announceKey } from "../../../shard/announce/announce-keys.ts";
+import type { StepTimer } from "../../../shard/store/step-timer.ts";
+
+// One of each for the thread.
+const IN_TABLES = new LookUpBatch();
+const HASHES = new Uint32Array(BATCH_KEYS_MAX);
+/** Null for a key that needs a single look-up. */
+const BATCHED = new Array<BatchedKey | null>(BATCH_KEYS_MAX).fill(null);
+
+type Visit = Parameters<Rows["walk"]>[3];
+
+/** How rows read a pinned moment. */
+export interface PastRows {
+  readonly moment: Stamp;
+  /** The values of these keys count as absent. */
+  readonly hidden?: ReadonlySet<string>;
+  /** A walk uses no gaps and visits each dead key, so it costs what it would on a replica that remembers nothing. */
+  readonly countsDead?: boolean;
+}
+
+export class StoreRows implements QueriedRows {
+  readonly #store: VersionStore;
+  readonly #bucket: number;
+  readonly #nowMs: number;
+  readonly #timer: StepTimer | null;
+  readonly #past: PastRows | null;
+  #batch: KeyBatch | null = null;
+  #newerThan: Stamp | null = null;
+  #offersStretches = false;
+
+  /** With a timer, the rows serve one step, which may end early. */
+  constructor(
+    store: VersionStore,
+    bucket: number,
+    nowMs: number,
+    timer: StepTimer | null = null,
+    past: PastRows | null = null,
+  ) {
+    this.#past = past;
+    this.#timer = timer;
+    this.#store = store;
+    this.#bucket = bucket;
+    this.#nowMs = nowMs;
+  }
+
+  isStepOver(visitCount = 1): boolean {
+    return this.#timer?.mustPause(visitCount) === true;
+  }
+
+  /** Lets walks leave out the tables without a version above the stamp. Their rows up to it may then be outdated. */
+  newerThan(stamp: Stamp): this {
+    this.#newerThan = stamp;
+    return this;
+  }
+
+  /** Lets walks offer stretches. These do not know the keys of their documents, so the reader must want all keys. */
+  withStretches(): this {
+    this.#offersStretches = true;
+    return this;
+  }
+
+  isDiskSlow(): boolean {
+    return this.#timer?.isOver() === true;
+  }
+
+  hashOf(version: Version, fields?: "stored" | "living"): HashFields | null {
+    const nowMs = fields === "living" ? this.#nowMs : 0;
+    const pageOf = (id: string, number: number): Uint8Array | null => storedPage(this.#store, this.#bucket, id, number);
+    return storedHash(version.kind, storedValue(version), pageOf, nowMs);
+  }
+
+  hasExpiredFields(version: Version): boolean {
+    const { kind } = version;
+    return kind === VersionKind.hash && hasExpiredFields({ kind, value: storedValue(version) }, this.#nowMs);
+  }
+
+  get(space: Space, key: Uint8Array, start: number): Version | null {
+    const store = this.#store;
+    const bucket = this.#idOf(space);
+    if (this.#past !== null) {
+      const { moment, hidden } = this.#past;
+      if (space === "values" && hidden?.has(byteString(key, start)) === true) return null;
+      return store.findAsOf(bucket, key.subarray(start), moment) ? this.#ifVisible(store) : null;
+    }
+    const isFound = store.find(bucket, key, start, key.length, murmur3(key, start, key.length, bucket));
+    return isFound ? this.#ifVisible(store) : null;
+  }
+
+  lookUp(batch: KeyBatch): void {
+    const store = this.#store;
+    const { memtables, tree, undecided, cold } = store;
+    const { count, bytes, keyStarts, ends } = batch;
+    const bucket = this.#bucket;
+    this.#batch = batch;
+    if (cold.isCold) {
+      const keys = Array.from({ length: count }, (_, at) => bytes.slice(keyStarts[at], ends[at + 1]));
+      cold.overlap(keys.map((key) => announceKey(store, bucket, key, "value")));
+    }
+    if (this.#past !== null) return;
+    for (let at = 0; at < count; at++) HASHES[at] = murmur3(bytes, keyStarts[at]!, ends[at + 1]!, bucket);
+    memtables.warm(HASHES, count);
+    const isBatched = !undecided.any && tree.tableCount > 0;
+    IN_TABLES.clear();
+    for (let at = 0; at < count; at++) {
+      const isOld = isBatched && memtables.find(bucket, bytes, keyStarts[at]!, ends[at + 1]!, HASHES[at]!) === null;
+      BATCHED[at] = isOld ? IN_TABLES.add(bucket, bytes, keyStarts[at]!, ends[at + 1]!, HASHES[at]!) : null;
+    }
+    if (isBatched) tree.findMany(IN_TABLES);
+  }
+
+  foundAt(at: number): Version | null {
+    const { bytes, keyStarts, ends } = this.#batch!;
+    if (this.#past !== null) return this.get("values", bytes.subarray(0, ends[at + 1]), keyStarts[at]!);
+    const batched = BATCHED[at];
+    if (batched?.isComplete === true) {
+      const { found } = batched.lookUp;
+      if (found?.kind !== VersionKind.pointer) return found && this.#ifVisible(found);
+    }
+    const store = this.#store;
+    return store.find(this.#bucket, bytes, keyStarts[at]!, ends[at + 1]!, HASHES[at]!) ? this.#ifVisible(store) : null;
+  }
+
+  walk(space: Space, range: Range, isReverse: boolean, visit: Visit, take?: TakeStretch): boolean {
+    const { undecided, stretches } = this.#store;
+    const id = this.#idOf(space);
+    undecided.checkBucket(id);
+    // Stretches describe all present entries.
+    if (space === "values" || this.#past !== null || this.#newerThan !== null)
+      return this.#walk(space, range, isReverse, visit, null);
+    const entries = { id, isCountable };
+    if (isOfMistyped(range)) return this.#walkMistyped(entries, range, isReverse, visit);
+    const isOffering = take !== undefined && this.#offersStretches && !isReverse;
+    const counted = isOffering ? stretches.follow(entries, range, this.#nowMs, take) : null;
+    const isComplete = this.#walk(space, range, isReverse, visit, counted);
+    counted?.end();
+    return isComplete;
+  }
+
+  /** Each sorted page looks for mistyped documents, and most parts have none. So an empty range is remembered. */
+  #walkMistyped(entries: CountedSpace, range: Range, isReverse: boolean, visit: Visit): boolean {
+    const { stretches } = this.#store;
+    if (stretches.isEmpty(entries, range, this.#nowMs)) return true;
+    let isEmpty = true;
+    const visitMistyped: Visit = (row, isLive) => {
+      isEmpty = false;
+      return visit(row, isLive);
+    };
+    const isComplete = this.#walk("entries", range, isReverse, visitMistyped, null);
+    if (isEmpty) stretches.noteEmpty(entries, range, this.#nowMs);
+    return isComplete;
+  }
+
+  #walk(space: Space, range: Range, isReverse: boolean, visit: Visit, counted: StretchWalk | null): boolean {
+    const store = this.#store;
+    const nowMs = this.#nowMs;
+    const bucket = this.#idOf(space);
+    const low = bytesOfString(range.low);
+    const high = range.high === "" ? null : bytesOfString(range.high);
+    const newerThan = this.#newerThan;
+    using cursor =
+      newerThan === null ? store.rangeCursor(bucket) : store.cursor({ bucket, prefix: EMPTY_BYTES, newerThan });
+    const row = cursor.newestIn(bucket, { low, high }, isReverse);
+    const past = this.#past;
+    const gaps = new GapWalk(store, bucket, { stamp: past?.moment ?? MAX_STAMP, nowMs }, newerThan === null);
+    const deadPerVisit = past?.countsDead === true ? 1 : PASSED_PER_VISIT;
+    gaps.begin(isReverse ? high : low, !isReverse);
+    for (let deadCount = 0; row.valid; ) {
+      if (past !== null && this.#differs(space, row, past)) {
+        gaps.pass(EMPTY_BYTES, false);
+        const then = this.get(space, row.key, 0);
+        const { keyMemory, keyStart, keyEnd } = row;
+        if (!visit(then === null ? row : { ...then, keyMemory, keyStart, keyEnd }, then !== null)) break;
+        row.next();
+        continue;
+      }
+      const countedEnd = counted === null ? null : counted.reach(row);
+      if (countedEnd !== null) {
+        gaps.end();
+        row.seek(bytesOfString(countedEnd));
+        continue;
+      }
+      const isLive = isVisible(row.kind, row.expiryMs, nowMs);
+      const gapEnd = gaps.pass(isLive ? EMPTY_BYTES : row.key, !isLive);
+      deadCount = isLive ? 0 : deadCount + 1;
+      if (isLive) row.locate();
+      if (isLive) counted?.pass(row);
+      if (deadCount % deadPerVisit === 0 && !visit(row, isLive)) break;
+      if (gapEnd === null || deadPerVisit === 1) row.next();
+      else row.seek(gapEnd);
+    }
+    gaps.end();
+    return !row.valid;
+  }
+
+  /** Whether the reader of a moment sees something else than the newest version of a key. */
+  #differs(space: Space, newest: Row, { moment, hidden }: PastRows): boolean {
+    return isAbove(stampOf(newest), moment) || (space === "values" && hidden?.has(keyOf(newest)) === true);
+  }
+
+  #ifVisible(found: Omit<FoundVersion, "origin" | "value">): Version | null {
+    const { kind, expiryMs, stampHigh, stampLow } = found;
+    if (!isVisible(kind, expiryMs, this.#nowMs)) return null;
+    return {
+      kind,
+      bytes: found.valueBytes,
+      start: found.valueStart,
+      end: found.valueEnd,
+      expiryMs,
+      stampHigh,
+      stampLow,
+    };
+  }
+
+  #idOf(space: Space): number {
+    return space === "values" ? this.#bucket : companionId(COMPANIONS.index, this.#bucket);
+  }
+}
