@@ -19,6 +19,7 @@ import { COLLECTIONS } from "./collection-rows.ts";
 import { HAS_BENCHMARK_PROGRAM } from "./contestant.ts";
 import { EMBEDDED, embeddedMatrix } from "./embedded-rows.ts";
 import { ENGINE } from "./engine-rows.ts";
+import { EVERYDAY } from "./everyday-rows.ts";
 import { publish, Refusal, rowsOfDisk } from "./publish.ts";
 import { QUEUES } from "./queue-rows.ts";
 import { cellsOf, README_HEAD, README_ROWS, remarksOf, withReadmeResult } from "./report.ts";
@@ -44,6 +45,7 @@ const SUITES = [
   APPLICATIONS,
   SHOP,
   ...ARCHIVE,
+  ...EVERYDAY,
   SEARCH,
   UNCACHED,
   ...ENGINE,

@@ -206,6 +206,11 @@ describe("the commands", () => {
     expect(rows.sort()).toEqual(names.sort().map((name) => timed(name, "sqlite")));
   });
 
+  test("compare runs the everyday queries, whose results equal those of SQLite", async () => {
+    const rows = await rowsOf(`compare --only everyday --peers sqlite ${SMALL}`);
+    expect(rows).toEqual(Array(17).fill(timed("everyday-\\S+", "sqlite")));
+  });
+
   test("compare runs a ranked search and its load, beside SQLite", async () => {
     using directory = temporaryDirectory();
     const random = new Random(1);
