@@ -12,7 +12,7 @@ import {
   writeTableKey,
 } from "../../../src/engine/sstable/block-format.ts";
 import { RunningKey } from "../../../src/engine/sstable/running-key.ts";
-import { newestOfEach, randomKey, randomVersions } from "../support/random-versions.ts";
+import { newestOfEach, randomKey, randomVersions, versionsOfLongKeys } from "../support/random-versions.ts";
 import { flipped, type PlainVersion } from "../support/versions.ts";
 import { newSeed } from "../../seed.ts";
 import { scaled } from "../../scale.ts";
@@ -95,6 +95,25 @@ describe("a block", () => {
   test("finds the newest version of every key in it, now and as of any stamp, no other key, and walks from anywhere", () => {
     const first = newSeed();
     for (let seed = first; seed < first + scaled(60); seed++) checkFind(seed);
+  });
+
+  test("is walked in both directions by a new cursor from each of its keys, also among keys of over 256 bytes", () => {
+    const seed = newSeed();
+    const versions = versionsOfLongKeys(new Random(seed), 60);
+    const { bytes, start, end } = blockOf(new BlockBuilder(), versions, 9);
+    const place = new BlockPlace();
+    place.set(bytes, start, end - 4);
+    for (const version of newestOfEach(versions)) {
+      const target = tableKey(version.bucket, version.key);
+      const forward = new BlockCursor();
+      const backward = new BlockCursor();
+      const seen: PlainVersion[] = [];
+      for (backward.seekBefore(place, target, target.length); backward.valid; backward.previous())
+        seen.unshift(atCursor(backward));
+      expect(seen.length, `seed ${seed}`).toBe(versions.indexOf(version));
+      for (forward.seek(place, target, target.length); forward.valid; forward.next()) seen.push(atCursor(forward));
+      expect(seen, `seed ${seed}`).toEqual(versions);
+    }
   });
 
   test("changes its checksum with any bit and with the seed", () => {

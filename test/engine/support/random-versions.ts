@@ -1,7 +1,7 @@
 /** Random versions that are hard on tables: shared prefixes, prefixes of each other, several versions, many buckets. */
 import type { Random } from "../../../src/core/random.ts";
 import { compareUserKeys, VersionKind } from "../../../src/record/version.ts";
-import { inOrder, type PlainVersion } from "./versions.ts";
+import { inOrder, type PlainVersion, put } from "./versions.ts";
 
 const BUCKETS = [0, 1, 2, 255, 256, 0x10000, 0xfffffffe];
 
@@ -34,6 +34,16 @@ export function randomVersions(random: Random, count: number): PlainVersion[] {
     }
   }
   return inOrder(versions);
+}
+
+/** In order. Short keys alternate with those that outgrow the first buffers of a cursor, and some share long prefixes. */
+export function versionsOfLongKeys(random: Random, count: number): PlainVersion[] {
+  const stem = Uint8Array.from({ length: 1200 }, () => random.below(256));
+  const keyOf = (): Uint8Array => {
+    const shared = stem.subarray(0, random.pick([0, 0, 250, 300, 520, 1200]));
+    return Uint8Array.of(random.below(8), ...shared, ...randomKey(random));
+  };
+  return inOrder(Array.from({ length: count }, (_, i) => ({ ...put("", i + 1, `value ${i}`), key: keyOf() })));
 }
 
 /** The newest version of each key of an ordered list. */

@@ -12,7 +12,7 @@ import { MemtableReader } from "../../../../src/engine/memtable/memtable-reader.
 import { NewVersion } from "../../../../src/engine/memtable/new-version.ts";
 import { VersionKind } from "../../../../src/record/version.ts";
 import { MemoryDisk } from "../../support/memory-disk.ts";
-import { newestOfEach, randomKey, randomVersions } from "../../support/random-versions.ts";
+import { newestOfEach, randomKey, randomVersions, versionsOfLongKeys } from "../../support/random-versions.ts";
 import { flush, IDENTITY, inOrder, KEEP_ALL, put, SMALL } from "../../support/versions.ts";
 import { scaled } from "../../../scale.ts";
 import { newSeed } from "../../../seed.ts";
@@ -81,6 +81,26 @@ function checkWalks(seed: number): number {
 test("a walk gives the newest version of each key in its range", () => {
   const first = newSeed();
   for (let seed = first; seed < first + scaled(60); seed++) expect(checkWalks(seed)).toBeGreaterThan(0);
+});
+
+test("new cursors walk in both directions from each key of a table, also among keys of over 256 bytes", () => {
+  const seed = newSeed();
+  const tree = Tree.look(new MemoryDisk(), "d", { ...SMALL, blockBytes: 4096 }, IDENTITY).start();
+  const versions = versionsOfLongKeys(new Random(seed), 60);
+  flush(tree, versions, 1, KEEP_HISTORY);
+  const newest = newestOfEach(versions);
+  const walked = (range, isReverse: boolean): string[] => {
+    using cursor = tree.cursor([]);
+    return [...visit(cursor.newestIn(1, range, isReverse))];
+  };
+  const expected = newest.map(shown);
+  for (const [at, { key }] of newest.entries()) {
+    expect(walked({ low: new Uint8Array(0), high: key }, true), `seed ${seed}`).toEqual(
+      expected.slice(0, at).reverse(),
+    );
+    expect(walked({ low: key, high: null }, false), `seed ${seed}`).toEqual(expected.slice(at));
+  }
+  tree.close();
 });
 
 test.each([
