@@ -240,6 +240,37 @@ test("a searchable index from before ranks keeps its entries and its limit, unti
   expect((await found("print", "$relevance")).slice(2).sort()).toEqual(["copy", "wide"]);
 });
 
+// Its process was killed. The keys a to d are in a table, and e to g in the log. The cursors come from the same release.
+test("an index from before entries for missing values keeps its results and cursors, as does its successor", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-7bef82f8.tar.gz")).bytes()).extract(path);
+  await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
+  const tasks = server.database.bucket("tasks");
+  const definition = { fields: { due: "number", n: "number" } };
+  const keysOf = ({ entries }) => entries.map(({ key }) => key).join("");
+  const expectPages = async () => {
+    for (const [query, first, cursor, rest] of [
+      [{ orderBy: "due" }, "facb", "YjdmZTgwZWFQYg", "deg"],
+      [{ orderBy: "due", reverse: true }, "cafg", "MzM5ZWQxNjQBZw", "edb"],
+      [{ where: { due: is({ exists: false }) }, scan: true }, "bd", "MDAwMDAwMDBk", "eg"],
+    ]) {
+      const page = await tasks.find({ ...query, limit: first.length });
+      const next = await tasks.find({ ...query, after: cursor });
+      expect([keysOf(page), page.cursor, keysOf(next)]).toEqual([first, cursor, rest]);
+    }
+  };
+  await tasks.indexes.create("byDue", definition);
+  await tasks.put("b", { due: 5 });
+  await tasks.put("b", { n: 9 });
+  await expectPages();
+  expect(await tasks.indexes.verify("byDue")).toMatchObject({ ok: true, entries: 3, notIndexed: 7 });
+  await tasks.indexes.create("successor", definition);
+  await tasks.indexes.drop("byDue");
+  await expectPages();
+  expect(await tasks.indexes.verify("successor")).toMatchObject({ ok: true, entries: 7, notIndexed: 7 });
+});
+
 longTest("a directory from before the cluster's number of replicas stores that of the settings", async () => {
   using directory = temporaryDirectory();
   const { path } = directory;

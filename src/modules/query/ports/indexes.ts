@@ -1,5 +1,6 @@
 /** The administration of indexes, for all ports. Main thread only. */
 
+import { Feature, type Features } from "../../../cluster/api/features.ts";
 import { type BucketRef, inOneLayout } from "../../../cluster/api/request.ts";
 import { changeInPlace, lostPast } from "../../../cluster/growth/move-rules.ts";
 import { kindRefusal } from "../../../core/bucket-kinds.ts";
@@ -13,6 +14,7 @@ import {
   commonPrefixes,
   type IndexDefinition,
   isSearchable,
+  mayListMissing,
   parseDefinition,
   type ShownDefinition,
   showDefinition,
@@ -60,7 +62,7 @@ export function* createIndex(
   given: unknown,
   mustBeNew = false,
 ): Waiting<IndexStatus> {
-  const { growth } = requester.actor.coordinator;
+  const { features, growth } = requester.actor.coordinator;
   const task = indexAct(requester, "index|create", name);
   // The writes that follow the request must not keep the bucket from moving, so this read precedes the audit record.
   const mayMove = isRecord(given) && given["unique"] === true && task.permits(requester.actor.principal);
@@ -75,7 +77,7 @@ export function* createIndex(
       if (refusal !== null) throw invalidArgument(`${refusal}; index JSON (ON JSON)`);
       const same = indexes.find((index) => index.name === name);
       if (same === undefined || same.number === failed?.number)
-        return [...indexes.filter((index) => index !== same), { ...withNewestEntries(definition), number }];
+        return [...indexes.filter((index) => index !== same), { ...withNewestEntries(definition, features), number }];
       if (!mustBeNew && meaningOf(same) === meaningOf(definition)) return indexes;
       throw new EnvelopeError(
         "CONFLICT",
@@ -90,17 +92,22 @@ export function* createIndex(
   });
 }
 
-/** Adds the flags of the entries that this release writes. */
-function withNewestEntries(definition: IndexDefinition): IndexDefinition {
+/** Adds the flags of the entries that all members can write. */
+function withNewestEntries(definition: IndexDefinition, features: Features): IndexDefinition {
   if (definition.on === "hash") return definition;
-  const flagged = { ...definition, listsStrays: true, marksStale: true } as const;
-  return definition.fields.some(isSearchable) ? { ...flagged, isRanked: true } : flagged;
+  return {
+    ...definition,
+    listsStrays: true,
+    marksStale: true,
+    ...(definition.fields.some(isSearchable) && { isRanked: true }),
+    ...(mayListMissing(definition) && features.isAgreed(Feature.missingEntries) && { listsMissing: true }),
+  };
 }
 
 /** The parts of a definition that decide which documents a query finds. */
 function meaningOf(index: IndexDefinition): string {
   const fields = index.fields.map((field) => ({ ...field, wildcards: undefined }));
-  const flags = { listsStrays: undefined, marksStale: undefined, isRanked: undefined };
+  const flags = { listsStrays: undefined, marksStale: undefined, isRanked: undefined, listsMissing: undefined };
   return JSON.stringify({ ...index, ...flags, fields, number: 0 });
 }
 
