@@ -38,7 +38,7 @@ function partsOf(path: string, kind: string): FilePart[] {
 }
 
 /** A node's directory around the shard, as users pass it to `verify`. */
-function makeNode(home: string): void {
+function makeNode(home: string, agreed: number[] = []): void {
   const members = { version: 0, nextId: 1, members: [] };
   const rest = {
     nodeId: 1,
@@ -51,7 +51,7 @@ function makeNode(home: string): void {
     isFounded: true,
     members,
     heard: [],
-    features: NO_FEATURES,
+    features: { ...NO_FEATURES, agreed },
   };
   const identity = { clusterId: CLUSTER_ID, nodeName: "n1", ...rest };
   writeFileSync(join(home, "node.meta"), encodeIdentity(identity));
@@ -323,4 +323,10 @@ longTest("exit codes: 0 sound, 1 damaged, 2 in use or none of ours", async () =>
   expect((await runMain(["verify", empty.path])).code).toBe(2);
   expect((await runMain(["verify", join(empty.path, "nowhere")])).code).toBe(2);
   expect(existsSync(join(empty.path, "LOCK"))).toBe(false);
+});
+
+test("a directory with an unknown feature is refused, because its data may look like damage", () => {
+  using home = copyOfNode();
+  makeNode(home.path, [999]);
+  expect(() => verified(home.path)).toThrow("uses feature 999, which this build lacks");
 });

@@ -5,7 +5,7 @@
  *
  *   offset  bytes
  *        0      4  magic "EVPN"
- *        4      4  format version, u32. Versions 2 and 3 have the same body
+ *        4      4  format version, u32. Versions 2 to 5 have the same body
  *        8      4  CRC-32 of the body
  *       12      4  body bytes, u32
  *       16         MessagePack map: the fields of NodeIdentity
@@ -33,12 +33,17 @@ import {
 } from "../../record/shapes.ts";
 import { memberListMap, memberListOf } from "../../record/system/member-format.ts";
 import type { MetaFile } from "../../record/system/ring-format.ts";
-import { isFeatureList } from "../api/features.ts";
+import { Feature, isFeatureList } from "../api/features.ts";
 import { SHARDS_MAX } from "../../core/ids.ts";
 
 export const IDENTITY_FILE = "node.meta";
 const MAGIC = 0x4e505645;
-const VERSION = 4;
+const VERSION = 5;
+/**
+ * The version until indexes may have entries for missing values. `verify` of 0.11.0 ignores the features and takes such
+ * entries for stale ones, so it must at least name the newer format.
+ */
+const BASE_VERSION = 4;
 /** The points per shard of all clusters that were created before the number was stored. */
 export const FIRST_POINTS_PER_SHARD = 64;
 const HEADER_BYTES = 16;
@@ -105,7 +110,7 @@ export function encodeIdentity(identity: NodeIdentity): Uint8Array {
   const file = new Uint8Array(HEADER_BYTES + body.length);
   const view = viewOf(file);
   view.setUint32(0, MAGIC, true);
-  view.setUint32(4, VERSION, true);
+  view.setUint32(4, identity.features.agreed.includes(Feature.missingEntries) ? VERSION : BASE_VERSION, true);
   view.setUint32(8, crc32(body), true);
   view.setUint32(12, body.length, true);
   file.set(body, HEADER_BYTES);

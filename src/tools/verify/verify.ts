@@ -3,6 +3,7 @@
  * files. It continues after each finding, so that one run shows all damage, and changes nothing. The caller locks the
  * directory. Composition: each part checks its own files, and this file checks them together. Any thread.
  */
+import { refuseNewer } from "../../cluster/members/identity.ts";
 import { decodeIdentity, IDENTITY_FILE, type NodeIdentity } from "../../cluster/members/identity-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { DAY_FILE, recordsOf } from "../../core/reports/day-format.ts";
@@ -102,6 +103,8 @@ function verifyNode(check: Check, directory: string): { shardCount: number; file
   }
   if (!hasIdentity) check.damage(path, "missing, although the directory holds shards");
   const identity = hasIdentity ? check.attempt(path, () => decodeIdentity(check.disk.readWhole(path), path)) : null;
+  // The data of an unknown feature would look like damage.
+  if (identity !== null) refuseNewer(identity, path);
   const own = names.filter((name) => !SHARD_NAME.test(name));
   const files = listFiles(check, directory, own, NODE_FILE);
   for (const { name, decode } of [RING_FILE, CATALOG_COPY_FILE, PASSWORD_RESET_FILE]) {
