@@ -10,7 +10,7 @@
  */
 import { copyBytes, copyWithRoom, readU32 } from "../core/bytes/bytes.ts";
 import { frequencyAt, HEAD_BYTES, lengthCodeAt } from "./entry-format.ts";
-import type { Listing } from "./query-types.ts";
+import type { PostingScan } from "./query-types.ts";
 import type { Row } from "./rows.ts";
 
 const [VALUES_BYTES, FREQUENCY, LENGTH_CODE, STAMP_HIGH, STAMP_LOW, RECORD_HEAD_BYTES] = [4, 6, 7, 8, 12, 16];
@@ -21,7 +21,7 @@ export class ListWriter {
   #view = new DataView(this.#bytes.buffer);
 
   /** The key of the document begins `keyOffset` bytes into that of the entry. Returns the bytes of the record. */
-  add(entry: Row, keyOffset: number, gives: Listing["gives"]): number {
+  add(entry: Row, keyOffset: number, gives: PostingScan["gives"]): number {
     const { keyMemory, keyStart, keyEnd } = entry;
     const copiedStart = keyStart + (gives === "positions" ? HEAD_BYTES : keyOffset);
     const at = this.byteCount;

@@ -178,7 +178,7 @@ test("an index of words answers only while none of the type searchable can", () 
   }));
   const plans = (options, all = indexes) =>
     planQuery(all, { where: { t: { search: "a" } }, ...options }, { readable: [""] }).plans.map(
-      ({ index, plan }) => `${index?.name} ${plan.filter.field.type}`,
+      ({ index, source }) => `${index?.name} ${source.filter.field.type}`,
     );
   expect(plans({})).toEqual(["searchable searchable", "words words"]);
   expect(plans({ index: "words", scan: true })).toEqual(["words words", "undefined words"]);

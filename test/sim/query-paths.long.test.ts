@@ -24,7 +24,7 @@ test("shards finish pages, nodes continue them, counts believe entries, and step
     lookUps.mockClear();
     pauses.mockClear();
     const found = query.call(this, bucket, step, nowMs);
-    if (step.plan.head !== "" && found.matchCount > lookUps.mock.calls.length) times.believed += 1;
+    if (step.scan.head !== "" && found.matchCount > lookUps.mock.calls.length) times.believed += 1;
     if (pauses.mock.results.at(-1)?.value === true && !pauses.mock.contexts.at(-1).hasEndedStep) times.yielded += 1;
     return found;
   });

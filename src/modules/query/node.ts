@@ -4,6 +4,7 @@
  */
 import { encode } from "@msgpack/msgpack";
 import { decodeIndexAnswer } from "../../bridge/index-read-format.ts";
+import { Feature } from "../../cluster/api/features.ts";
 import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { ShardGroup } from "../../cluster/group/shard-group.ts";
 import type { NodeModule } from "../../cluster/node-module.ts";
@@ -24,6 +25,7 @@ import { encodeStep, indexesKey } from "../../indexing/upkeep-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { type ErrorResult, isError, orThrow, type Result } from "../../record/result.ts";
 import type { Found } from "../../wire/found-format.ts";
+import { newAnswer, oldStep } from "./run/previous-release.ts";
 
 /** A change is tried so often while others change the same bucket. */
 const CHANGE_TRIES = 64;
@@ -130,8 +132,16 @@ export class NodeIndexes implements Subsystem {
     done: (answer: IndexAnswer<Query, Found> | ErrorResult) => void,
   ): void {
     this.#readCount += 1;
-    const read = { type: "index", bucket: bucket.id, query } as const;
-    const waiter: Waiter = { resolve: (_, result) => done(decodeIndexAnswer(result, query)) };
+    const step = query.kind === "step" && !this.#node.features.isAgreed(Feature.querySteps) ? query.step : null;
+    const sent: IndexQuery = step === null ? query : { kind: "query", step: oldStep(step), takesExamined: true };
+    const read = { type: "index", bucket: bucket.id, query: sent } as const;
+    const waiter: Waiter = {
+      resolve(_, result) {
+        const answer = decodeIndexAnswer(result, query);
+        const isOld = step !== null && answer !== null && "hits" in answer;
+        done(isOld ? Object.assign(answer, newAnswer(answer, step)) : answer);
+      },
+    };
     this.#dispatcher.submit({ kind: "read", read }, shard, {
       bucket,
       ordering: null,

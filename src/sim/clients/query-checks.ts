@@ -2,7 +2,8 @@
  * Judges the hits, counts and aggregates of random queries. A query is no snapshot: it may miss a document that changes
  * meanwhile, or meet each of its versions. Each function describes the fault, or returns null.
  */
-import type { Aggregated, AskedAggregate } from "../../modules/query/ports/aggregate.ts";
+import type { AskedAggregate } from "../../modules/query/language/query.ts";
+import type { Aggregated } from "../../modules/query/ports/queries.ts";
 import { type Doc, valuesOf } from "../checks/document-history.ts";
 import { compareValues, isMatch, orderedFields, type RandomQuery, sortValue } from "./random-documents.ts";
 

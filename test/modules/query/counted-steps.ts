@@ -11,7 +11,9 @@ export function limitVisits(visitsMax: number): Disposable {
   });
 }
 
-/** The steps that shards take during the work, the kinds of the requests to them, and the documents that are looked up. */
+/**
+ * The steps that shards take during the work, the kinds of the requests to them, and the documents that are looked up.
+ */
 export async function counted<Value>(work: () => PromiseLike<Value>) {
   using steps = spyOn(ShardIndexes.prototype, "query");
   using reads = spyOn(NodeIndexes.prototype, "submit");
@@ -19,7 +21,7 @@ export async function counted<Value>(work: () => PromiseLike<Value>) {
   const value = await work();
   return {
     value,
-    steps: steps.mock.calls.map(([, { plan, from }]) => JSON.stringify([plan.ranges, from])),
+    steps: steps.mock.calls.map(([, { scan, from }]) => JSON.stringify([scan.ranges, from])),
     requests: reads.mock.calls.map(([{ query }]) => query.kind),
     lookUpCount: lookUps.mock.calls.length,
   };

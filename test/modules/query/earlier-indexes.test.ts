@@ -5,6 +5,7 @@ import { corruption } from "../../../src/core/errors.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { partsOf } from "../../../src/indexing/entry-format.ts";
 import { planQuery } from "../../../src/modules/query/plan/planner.ts";
+import { ALL_KEYS, counting } from "./memory-runs.ts";
 import { EntryWriter } from "../../../src/modules/query/shard/entry-writer.ts";
 import { VersionKind } from "../../../src/record/version.ts";
 
@@ -16,20 +17,18 @@ function nowAndThen(fields: object) {
 
 const NUMBERS = nowAndThen({ n: "number" });
 
-test("writes add no entries for other types to an index without strays", () => {
+test("writes add no entries for other types to an index from before 0.2.0", () => {
   expect(NUMBERS.map((index) => partsOf(index)[0].read[0].type)).toEqual(["any", "number"]);
 });
 
-test("a sorted query walks no strays in an index without them", () => {
-  const plans = NUMBERS.map((index) => planQuery([index], { orderBy: "n" }, { readable: [""] }).plans[0].plan);
-  expect(plans.map(({ strays }) => strays !== undefined)).toEqual([true, false]);
+test("a sorted query walks no mistyped documents in an index without their entries", () => {
+  const plans = NUMBERS.map((index) => planQuery([index], { orderBy: "n" }, ALL_KEYS).plans[0]);
+  expect(plans.map(({ scan }) => scan.mistyped.length > 0)).toEqual([true, false]);
 });
 
-test("countBy does not take the entries of an index without strays for all values", () => {
-  const plans = NUMBERS.map(
-    (index) => planQuery([index], {}, { readable: [""], wanted: [], countBy: "n" }).plans[0].plan,
-  );
-  expect(plans.map(({ grouping }) => grouping.at)).toEqual([0, -1]);
+test("countBy does not take the entries of an index from before 0.2.0 for all values", () => {
+  const plans = NUMBERS.map((index) => planQuery([index], {}, counting("n")).plans[0]);
+  expect(plans.map(({ scan }) => scan.groupAt)).toEqual([0, -1]);
 });
 
 test("a write over a damaged value adds no mark of stale entries to an index from before those marks", () => {

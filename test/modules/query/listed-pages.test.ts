@@ -1,18 +1,16 @@
 /** A search by lists equals a model, whatever its shards and steps are: with ranks, without them, and as a count. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { byteString } from "../../../src/core/bytes/bytes.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
-import { PlanRun } from "../../../src/modules/query/run/plan-run.ts";
 import { planQuery } from "../../../src/modules/query/plan/planner.ts";
-import { keptAnswer, queryStep } from "../../../src/modules/query/run/query-step.ts";
 import { scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
 import { MemoryRows } from "./memory-rows.ts";
+import { ALL_KEYS, alone, counting, raced } from "./memory-runs.ts";
 
 const TITLE_WEIGHT = 3;
 const WORDS = ["ant", "anteater", "antler", "bee", "beetle", "cat", "dog", "eel"];
-/** The word of every text, and a value that is long enough to make a walk give up at its first miss. */
+/** The word of every text, and a value that is long enough to make the lists join the race soon. */
 const [EVERYWHERE, PADDING] = ["the", "-".repeat(5000)];
 const WIDE_TEXT = Array.from({ length: 8200 }, (_, n) => `w${n}`).join(" ");
 
@@ -44,28 +42,12 @@ const layout = fc.record({
   limit: fc.constantFrom(2, 7, 100),
 });
 
-/** `change` may replace an answer. */
-function pageOf(
-  shards,
-  index,
-  options,
-  { visitsMax = 1000, change = (answer) => answer, walks = false, ...terms } = {},
-) {
-  const query = planQuery([index], options, { readable: [""], ...terms });
-  const isCount = terms.isCount || terms.countBy;
-  const [best] = query.plans;
-  const planned = walks ? { ...best, plan: { ...best.plan, terms: undefined } } : best;
-  const run = new PlanRun(planned, [...shards.keys()], isCount ? { ...query, limit: 0 } : query);
-  for (let round = 0; !run.isDone; round++) {
-    if (round > 5000) throw new Error("the query makes no progress");
-    const steps = JSON.parse(JSON.stringify(run.steps));
-    run.take(
-      steps.map(({ shard, step }) => change(keptAnswer(queryStep(shards[shard], { ...step, visitsMax }, true)), step)),
-    );
-  }
-  const { page, cursor, previous } = run.result(0);
-  const keys = page.hits.map(({ key }) => byteString(key));
-  return { keys, cursor, previous, page, examined: run.examinedCount, isListed: run.listedBytes > 0 };
+/** `way` chooses the walk or the posting lists instead of their race. */
+function pageOf(shards, index, options, { way = "race", isCount = false, countBy = null, ...how } = {}) {
+  const planned = planQuery([index], options, isCount || countBy ? counting(countBy) : ALL_KEYS);
+  const [first] = planned.plans;
+  if (way === "race") return raced(shards, planned, how);
+  return alone(shards, planned, (way === "lists" && planned.competitorsOf(first)[0]) || first, how);
 }
 
 /** All pages forward. Each previous page must be the one before. */
@@ -153,8 +135,9 @@ test("pages and counts by lists equal those of a walk, also with older indexes a
       }
       const where = { tenant: { in: ["a", "b"] }, $search: terms.join(" "), ...more.where };
       const options = { ...more, where, limit: Math.max(limit, 10) };
-      const listed = allKeys(shards, index, options, { visitsMax });
-      const walked = pageOf(shards, index, { ...options, limit: 100 }, { walks: true });
+      const listed = allKeys(shards, index, options, { visitsMax, way: "lists", asOld: limit === 7 });
+      expect(allKeys(shards, index, options, { visitsMax }).keys).toEqual(listed.keys);
+      const walked = pageOf(shards, index, { ...options, limit: 100 }, { way: "walk" });
       const isMatch = ([key, value]) =>
         key.startsWith(more.prefix ?? "") &&
         (!more.where || value.n < 3) &&
@@ -163,8 +146,10 @@ test("pages and counts by lists equal those of a walk, also with older indexes a
       expect(listed.keys.toSorted()).toEqual(matches.map(([key]) => key).sort());
       expect([walked.isListed, walked.keys]).toEqual([false, listed.keys]);
       expect(pageOf(shards, index, options, { visitsMax, isCount: true }).page.matchCount).toBe(matches.length);
-      const { groups } = pageOf(shards, index, options, { visitsMax, countBy: "tags" }).page;
-      expect(groups.reduce((sum, [, count]) => sum + count, 0)).toBe(matches.flatMap(([, { tags }]) => tags).length);
+      const { groups } = pageOf(shards, index, options, { visitsMax, countBy: "tags" });
+      expect(groups.values().reduce((sum, count) => sum + count, 0)).toBe(
+        matches.flatMap(([, { tags }]) => tags).length,
+      );
       listedCount += Number(listed.isListed && later.length === 0);
     },
   );
@@ -189,7 +174,8 @@ test("a page reads about its hits, and a count reads no value, although most tex
   expect(pageOf(shards, RANKED, { where, orderBy: "$relevance", limit: 3 }).examined).toBe(4);
   const unranked = pageOf(shards, RANKED, { where });
   expect([unranked.keys.length, unranked.isListed]).toEqual([6, true]);
-  expect(unranked.examined).toBeLessThan(25);
+  // The walk has its head start in the race, and the lists then read the hits.
+  expect(unranked.examined).toBeLessThan(40 + 6);
   expect(pageOf(shards, RANKED, { where }, { isCount: true })).toMatchObject({ examined: 0, page: { matchCount: 6 } });
 });
 
@@ -237,8 +223,10 @@ test("wide texts come last, on any page", () => {
 
 /** Makes each document with the word count for so many. */
 const multiplying = (word, factor) => ({
-  change: (answer, { listing, plan }) =>
-    listing && plan.ranges[0].low.endsWith(word) ? { ...answer, matchCount: factor * answer.matchCount } : answer,
+  change: (answer, { scan }) =>
+    scan.kind === "postings" && scan.ranges[0].low.endsWith(word)
+      ? { ...answer, matchCount: factor * answer.matchCount }
+      : answer,
 });
 
 test("a term with over 100,000 documents is only tested, and a search of such terms is unranked", () => {

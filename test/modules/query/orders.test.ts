@@ -1,15 +1,13 @@
 /** Every plan of an order gives the pages of a sorted list, forward and backward, in steps of any size. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { byteString } from "../../../src/core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../../src/core/errors.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
-import { PlanRun } from "../../../src/modules/query/run/plan-run.ts";
 import { planQuery } from "../../../src/modules/query/plan/planner.ts";
-import { keptAnswer, queryStep } from "../../../src/modules/query/run/query-step.ts";
 import { scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
 import { MemoryRows } from "./memory-rows.ts";
+import { ALL_KEYS, alone, counting } from "./memory-runs.ts";
 import { matches, sortedKeys } from "./order-model.ts";
 
 const TYPES = { t: "string", a: "number", b: "string", c: "boolean" };
@@ -18,7 +16,6 @@ const INDEXES = ["a", "t", "ab", "ta", "tab", "abc", "tba"].map((names, at) => (
   number: at + 1,
   listsStrays: true,
 }));
-const TERMS = { readable: [""] };
 const VALUES = {
   t: fc.constantFrom("x", "x", "x", "y", "z"),
   a: fc.constantFrom(-1.5, 0, 1, 1, 1, 1, 10),
@@ -61,20 +58,13 @@ const query = fc.record({
   limit: fc.constantFrom(1, 4, 15),
 });
 
-/** Plans the query for one index, or for none, and runs its best plan or a late rival. */
-function pageOf(shards, indexes, options, { visitsMax = 1000, asRival = false, isCount = false } = {}) {
-  const planned = planQuery(indexes, { ...options, scan: indexes.length === 0 }, { ...TERMS, isCount });
-  const [best] = planned.plans;
-  const chosen = (asRival && planned.lateRivalsOf(best.plan)[0]) || best;
-  const run = new PlanRun(chosen, [...shards.keys()], isCount ? { ...planned, limit: 0 } : planned);
-  for (let round = 0; !run.isDone; round++) {
-    if (round > 5000) throw new Error("the query makes no progress");
-    const steps = JSON.parse(JSON.stringify(run.steps));
-    run.take(steps.map(({ shard, step }) => keptAnswer(queryStep(shards[shard], { ...step, visitsMax }, true))));
-  }
-  const { page, cursor, previous } = run.result(0);
-  const keys = page.hits.map(({ key }) => byteString(key));
-  return { keys, cursor, previous, count: page.matchCount, examined: run.examinedCount, plan: chosen.plan };
+/** Plans the query for one index, or for none, and runs its first plan or a competitor. */
+function pageOf(shards, indexes, options, { competitor = -1, isCount = false, ...how } = {}) {
+  const planned = planQuery(indexes, { ...options, scan: indexes.length === 0 }, isCount ? counting() : ALL_KEYS);
+  const [first] = planned.plans;
+  const others = planned.competitorsOf(first);
+  const plan = others[competitor % others.length] ?? first;
+  return { ...alone(shards, planned, competitor < 0 ? first : plan, how), source: plan.source };
 }
 
 function filled(documents, shardCount, indexes = INDEXES) {
@@ -84,8 +74,13 @@ function filled(documents, shardCount, indexes = INDEXES) {
 }
 
 test("the pages of every plan equal a sorted list, and each previous page is the one before", () => {
-  const seen = { merged: 0, tails: 0 };
-  const steps = fc.record({ visitsMax: fc.constantFrom(1, 12, 1000), asRival: fc.boolean() });
+  const seen = { merged: 0, nulls: 0 };
+  const steps = fc.record({
+    visitsMax: fc.constantFrom(1, 12, 1000),
+    competitor: fc.integer({ min: -1, max: 2 }),
+    wasteMax: fc.constantFrom(1, 20, 1000),
+    asOld: fc.boolean(),
+  });
   const documents = fc.array(document, { minLength: 10, maxLength: 45, size: "max" });
   const property = fc.property(
     documents,
@@ -98,7 +93,7 @@ test("the pages of every plan equal a sorted list, and each previous page is the
       for (const options of queries) {
         const { limit, orderBy } = options;
         const expected = sortedKeys(model, options);
-        for (const indexes of [[], ...INDEXES.map((index) => [index, INDEXES[1]])]) {
+        for (const indexes of [[], ...INDEXES.map((index) => [index, INDEXES[1], INDEXES[pick % INDEXES.length]])]) {
           const first = caught(() => pageOf(shards, indexes, options, how));
           if (first instanceof EnvelopeError && first.code === "NO_INDEX") continue;
           const pages = [first];
@@ -108,7 +103,7 @@ test("the pages of every plan equal a sorted list, and each previous page is the
                 shards,
                 indexes,
                 { ...options, after: pages.at(-1).cursor },
-                { ...how, asRival: pages.length % 2 },
+                { ...how, competitor: (pages.length % 4) - 1 },
               ),
             );
           const keys = pages.flatMap((page) => page.keys);
@@ -133,14 +128,14 @@ test("the pages of every plan equal a sorted list, and each previous page is the
           expect(earlier.keys).toEqual(keys.slice(0, offset).slice(-limit));
           const counted = caught(() => pageOf(shards, indexes, options, { ...how, isCount: true }));
           if (counted.code !== "NO_INDEX") expect(counted.count).toBe(keys.length);
-          seen.merged += Number(first.plan.merge?.fieldCount > 1);
-          seen.tails += Number(first.plan.tail !== undefined);
+          seen.merged += Number(first.source.fieldCount > 1);
+          seen.nulls += Number(first.source.kind === "nullsLast");
         }
       }
     },
   );
   fc.assert(property, { seed: newSeed(), numRuns: scaled(60), endOnFailure: true, includeErrorInReport: true });
-  if (seen.merged + seen.tails === 0) throw new Error("no plan took its order from an index");
+  if (seen.merged + seen.nulls === 0) throw new Error("no plan took its order from an index");
 });
 
 const MANY = new Map(
@@ -235,5 +230,5 @@ test.each([
   [{ before: "x" }, "not a cursor of this query"],
   [{ orderBy: ["c", "b"] }, 'fields: { c: "string", b: "string" }'],
 ])("the query %j is refused", (options, message) => {
-  expect(() => planQuery(INDEXES, options, TERMS)).toThrow(message);
+  expect(() => planQuery(INDEXES, options, ALL_KEYS)).toThrow(message);
 });

@@ -7,15 +7,15 @@ import { caught, EnvelopeError } from "../../../src/core/errors.ts";
 import { auditStep, violationIn } from "../../../src/indexing/audit.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { documentOf } from "../../../src/indexing/json-document.ts";
-import { cursorsOf } from "../../../src/modules/query/language/cursors.ts";
 import { planQuery } from "../../../src/modules/query/plan/planner.ts";
-import { runQuery } from "../../../src/modules/query/run/source-run.ts";
-import { keptAnswer, queryStep } from "../../../src/modules/query/run/query-step.ts";
+import { signatureOfSource } from "../../../src/modules/query/plan/sources.ts";
+import { runSource } from "../../../src/modules/query/run/source-run.ts";
 import { jsonOfValue } from "../../../src/indexing/value-format.ts";
 import { rangeOfPrefix } from "../../../src/indexing/rows.ts";
 import { EntryPortion } from "../../../src/modules/query/shard/entry-portion.ts";
 import { changesOfStep } from "../../../src/modules/query/shard/upkeep.ts";
 import { MemoryRows } from "./memory-rows.ts";
+import { ALL_KEYS, alone, counting } from "./memory-runs.ts";
 import { newSeed } from "../../seed.ts";
 import { longTest, scaled } from "../../scale.ts";
 
@@ -40,6 +40,8 @@ const OPERANDS = {
   b: fc.boolean(),
   t: fc.constantFrom("", "?", "a", "AB", "ab, ac", "b a", "Äbc-b", "b abcde", "abcdf"),
 };
+
+const COUNT = { kind: "totals", aggregate: { function: "count", by: null } };
 
 const listOf = (document, name) => [document[name]].flat().filter((value) => value !== undefined && value !== null);
 
@@ -127,23 +129,6 @@ const query = fc.record(
   { requiredKeys: ["where"] },
 );
 
-const cursorAt = (plan, last) => cursorsOf(plan, { after: null, last }).cursor;
-
-/** With "slow" instead of a number of visits, the disk ends each step. */
-function run(shards, plan, terms, visitsMax) {
-  const answer = ({ shard, step }) => {
-    shards[shard].timelyVisits = visitsMax === "slow" ? 4 : Infinity;
-    return keptAnswer(queryStep(shards[shard], { ...step, visitsMax: visitsMax === "slow" ? 1000 : visitsMax }, true));
-  };
-  const steps = runQuery(plan, [...shards.keys()], terms);
-  let next = steps.next([]);
-  while (!next.done) {
-    const sent = JSON.parse(JSON.stringify(next.value));
-    next = steps.next(sent.map(answer));
-  }
-  return next.value;
-}
-
 /** The value by which a document is sorted: NaN if it has none. */
 function rank({ where, orderBy, reverse }, value): number {
   const condition = where[orderBy] === null || where[orderBy]?.ne !== undefined ? undefined : where[orderBy];
@@ -159,13 +144,15 @@ test("no unnamed index changes a result: all plans agree with a filter over all 
     offset: fc.nat(8),
     limit: fc.constantFrom(1, 3, 100),
     visitsMax: fc.constantFrom(1, 9, 1000, "slow"),
+    wasteMax: fc.constantFrom(1, 1000),
+    asOld: fc.boolean(),
   });
   let planCount = 0;
   const property = fc.property(
     writes,
     fc.array(query, { minLength: 4 }),
     sizes,
-    (written, queries, { offset, limit, visitsMax }) => {
+    (written, queries, { offset, limit, ...how }) => {
       const shards = [new MemoryRows(INDEXES), new MemoryRows(INDEXES)];
       for (const [at, [n, value]] of written.entries()) shards[n % 2].put(`k${n}`, value, at);
       const model = new Map(written.map(([n, value]) => [`k${n}`, value]));
@@ -174,35 +161,29 @@ test("no unnamed index changes a result: all plans agree with a filter over all 
         const expected = [...model]
           .filter(([key, value]) => key.startsWith(prefix) && value !== undefined && holds(options.where, value))
           .filter(([, value]) => orderBy === undefined || includeMissing || !Number.isNaN(rank(options, value)));
-        const scanned = run(
-          shards,
-          planQuery([], { ...options, scan: true }, { readable: [""] }).plans[0].plan,
-          { after: null, limit: 100 },
-          1000,
-        );
-        const unscanned = caught(() => planQuery(INDEXES, options, { readable: [""] })).plans ?? [];
-        for (const { plan } of [
-          ...unscanned,
-          ...planQuery(INDEXES, { ...options, scan: true }, { readable: [""] }).plans,
-        ]) {
-          const keys = [];
-          for (let after = null, hasMore = true; hasMore; ) {
-            const page = run(shards, plan, { after, limit, keysOnly: false }, visitsMax);
-            keys.push(...page.hits.map(({ key }) => byteString(key)));
-            [after, hasMore] = [page.hits.at(-1)?.position, page.hasMore];
-            if (hasMore) expect(page.hits).toHaveLength(limit);
+        const scanning = planQuery([], { ...options, scan: true }, ALL_KEYS);
+        const scanned = alone(shards, scanning, scanning.plans[0]);
+        for (const scan of [false, true]) {
+          const planned = caught(() => planQuery(INDEXES, { ...options, scan, limit }, ALL_KEYS));
+          for (const plan of planned.plans ?? []) {
+            const keys = [];
+            for (let after = null, hasMore = true; hasMore; ) {
+              const { page } = alone(shards, planned, plan, how, { after });
+              keys.push(...page.hits.map(({ key }) => byteString(key)));
+              [after, hasMore] = [page.hits.at(-1)?.position, page.hasMore];
+              if (hasMore) expect(page.hits).toHaveLength(limit);
+            }
+            const numbered = alone(shards, planned, plan, how, { offset });
+            expect(numbered.keys).toEqual(keys.slice(offset, offset + limit));
+            expect(numbered.page.hasMore).toBe(offset + limit < keys.length);
+            planCount += Number(plan.index !== null);
+            expect(keys.toSorted()).toEqual(expected.map(([key]) => key).sort());
+            expect(alone(shards, planned, plan, how, COUNT).count).toBe(keys.length);
+            if (orderBy !== undefined && scan) expect(keys).toEqual(scanned.keys);
+            if (orderBy === undefined || "$or" in options.where) continue;
+            const ranks = keys.map((key) => rank(options, model.get(key)) * (reverse ? -1 : 1) + 0);
+            expect(ranks).toEqual([...Float64Array.from(ranks).sort()]);
           }
-          const numbered = run(shards, plan, { after: null, offset, limit, keysOnly: false }, visitsMax);
-          expect(numbered.hits.map(({ key }) => byteString(key))).toEqual(keys.slice(offset, offset + limit));
-          expect(numbered.hasMore).toBe(offset + limit < keys.length);
-          planCount += Number(plan.number > 0);
-          expect(keys.toSorted()).toEqual(expected.map(([key]) => key).sort());
-          expect(run(shards, plan, { after: null, limit: 0, keysOnly: true }, visitsMax).matchCount).toBe(keys.length);
-          if (orderBy !== undefined && !unscanned.some((one) => one.plan === plan))
-            expect(keys).toEqual(scanned.hits.map(({ key }) => byteString(key)));
-          if (orderBy === undefined || "$or" in options.where) continue;
-          const ranks = keys.map((key) => rank(options, model.get(key)) * (reverse ? -1 : 1) + 0);
-          expect(ranks).toEqual([...Float64Array.from(ranks).sort()]);
         }
       }
     },
@@ -211,7 +192,7 @@ test("no unnamed index changes a result: all plans agree with a filter over all 
   expect(planCount).toBeGreaterThan(100);
 });
 
-test("a late rival has the hits, the positions, the cursor, the count and the groups of its plan", () => {
+test("a competitor has the hits, the positions, the cursor, the count and the groups of its plan", () => {
   const conditions = fc.record(
     { s: condition("s"), n: condition("n"), b: condition("b"), t: condition("t") },
     { requiredKeys: ["n"] },
@@ -223,27 +204,22 @@ test("a late rival has the hits, the positions, the cursor, the count and the gr
   const property = fc.property(documents, indexes, fc.array(questions, { minLength: 12 }), (values, all, asked) => {
     const shards = [new MemoryRows(INDEXES), new MemoryRows(INDEXES)];
     for (const [n, value] of values.entries()) shards[n % 2].put(`k${n}`, value);
-    const outcomeOf = (plan, after, limit) => {
-      const { hits, hasMore, matchCount, groups } = run(shards, plan, { after, limit, keysOnly: false }, 9);
-      hitCount += hits.length;
-      if (groups !== undefined) return new Map(groups);
-      return limit === 0 ? matchCount : [hits.map(({ position }) => cursorAt(plan, position)), hasMore];
-    };
-    for (const [options, where, countBy, scan] of asked) {
-      const planned = caught(() =>
-        planQuery(all, { ...options, where, scan }, { readable: [""], wanted: [], countBy }),
-      );
-      for (const { plan } of planned.plans ?? []) {
-        const [second] = countBy ? [] : run(shards, plan, { after: null, limit: 1, keysOnly: true }, 1000).hits;
-        for (const rival of planned.lateRivalsOf(plan))
-          for (const [after, limit] of countBy
-            ? [[null, 0]]
-            : [
-                [null, 0],
-                [null, 100],
-                [second?.position ?? null, 2],
-              ])
-            expect(outcomeOf(rival.plan, after, limit)).toEqual(outcomeOf(plan, after, limit));
+    for (const [options, where, by, scan] of asked) {
+      for (const terms of by ? [counting(by)] : [counting(), ALL_KEYS]) {
+        const planned = caught(() => planQuery(all, { ...options, where, scan }, terms));
+        for (const first of planned.plans ?? []) {
+          const outcomeOf = (plan, request) => {
+            const { page, cursor, count, groups } = alone(shards, planned, plan, { visitsMax: 9 }, request);
+            hitCount += page.hits.length;
+            return terms.total ? (groups ?? count) : [page.hits.map(({ position }) => position), cursor];
+          };
+          const after = terms.total ? null : (outcomeOf(first, { limit: 1 })[0][0] ?? null);
+          // Only the competitor of a search may have its own order.
+          const others = planned.competitorsOf(first).filter((other) => !where.t || other.source === first.lists);
+          for (const other of others)
+            for (const request of terms.total ? [{}] : [{}, { after, limit: 2 }])
+              expect(outcomeOf(other, request)).toEqual(outcomeOf(first, request));
+        }
       }
     }
   });
@@ -251,18 +227,18 @@ test("a late rival has the hits, the positions, the cursor, the count and the gr
   expect(hitCount).toBeGreaterThan(0);
 });
 
-test("late rivals are at most three, and each restricts a field that no earlier plan has together with its others", () => {
-  const rivalsOf = (names: string[], options) => {
+test("competitors are at most three, and each restricts a field that no earlier plan has together with its others", () => {
+  const namesOf = (names: string[], options) => {
     const fieldsOf = (name) => Object.fromEntries([...name].map((field) => [field, "number"]));
     const all = names.map((name, at) => ({ ...parseDefinition(name, { fields: fieldsOf(name) }), number: at + 1 }));
-    const { plans, lateRivalsOf } = planQuery(all, options, { readable: [""] });
-    return lateRivalsOf(plans[0].plan).map(({ index }) => index.name);
+    const { plans, competitorsOf } = planQuery(all, options, ALL_KEYS);
+    return competitorsOf(plans[0]).map(({ index }) => index.name);
   };
   const where = { a: 1, b: 1, c: 1, d: 1, e: 1 };
-  expect(rivalsOf(["a", "b", "c", "d", "e"], { where })).toEqual(["b", "c", "d"]);
-  expect(rivalsOf(["ab", "a", "ba", "cd", "d", "bc", "x"], { where })).toEqual(["cd", "bc"]);
-  expect(rivalsOf(["a", "b"], { where, index: "a" })).toEqual([]);
-  expect(rivalsOf(["a", "b"], { where: { a: 1, b: { ne: 1 } } })).toEqual([]);
+  expect(namesOf(["a", "b", "c", "d", "e"], { where })).toEqual(["b", "c", "d"]);
+  expect(namesOf(["ab", "a", "ba", "cd", "d", "bc", "x"], { where })).toEqual(["cd", "bc"]);
+  expect(namesOf(["a", "b"], { where, index: "a" })).toEqual([]);
+  expect(namesOf(["a", "b"], { where: { a: 1, b: { ne: 1 } } })).toEqual([]);
 });
 
 test.each([
@@ -275,8 +251,16 @@ test.each([
   [{ where: { at: { gt: 1 }, c: "x" }, orderBy: "at" }, '"by_c_at", { fields: { c: "string", at: "number" } }). With'],
   [{ where: { at: { gt: 1 } }, orderBy: "at" }, '"by_at", { fields: { at: "number" } }). With'],
 ])("the advice for %j is an index that also gives the order", (options, advice) => {
-  expect(() => planQuery([], options, { readable: [""] })).toThrow(advice);
+  expect(() => planQuery([], options, ALL_KEYS)).toThrow(advice);
 });
+
+const byValue = (groups) => new Map(groups.entries().map(([value, count]) => [JSON.parse(jsonOfValue(value)), count]));
+
+/** Runs the first plan of a query. */
+function run(rows, indexes, options, { terms = ALL_KEYS, ...how } = {}) {
+  const planned = planQuery(indexes, options, terms);
+  return alone([rows], planned, planned.plans[0], how);
+}
 
 test("every plan of countBy gives the groups of a filter over all documents", () => {
   const documents = fc.array(document, { maxLength: 30, size: "max" });
@@ -295,11 +279,9 @@ test("every plan of countBy gives the groups of a filter over all documents", ()
       for (const value of found.flatMap((one) => [...new Set(listOf(one, field))]))
         expected.set(value, (expected.get(value) ?? 0) + 1);
       for (const scan of [false, true]) {
-        for (const { plan } of caught(() =>
-          planQuery(INDEXES, { ...options, scan }, { readable: [""], wanted: [], countBy: field }),
-        ).plans ?? []) {
-          const { groups } = run(shards, plan, { after: null, limit: 0 }, visitsMax);
-          expect(new Map(groups.map(([value, count]) => [JSON.parse(jsonOfValue(value)), count]))).toEqual(expected);
+        const planned = caught(() => planQuery(INDEXES, { ...options, scan }, counting(field)));
+        for (const plan of planned.plans ?? []) {
+          expect(byValue(alone(shards, planned, plan, { visitsMax, asOld: scan }).groups)).toEqual(expected);
         }
       }
     }
@@ -311,51 +293,49 @@ test.each([40, "slow"])("countBy counts an entry once if its step of %p visits e
   const rows = new MemoryRows(INDEXES);
   for (let n = 0; n < 6; n++) rows.put(`k${n}`, n % 2 ? { s: "z" } : { s: ["a", "b"], text: "x".repeat(30_000) });
   rows.put("k6", { s: "a" });
-  const { plan } = planQuery(INDEXES, { index: "index0" }, { readable: [""], wanted: [], countBy: "s" }).plans[0];
-  const { groups } = run([rows], plan, { after: null, limit: 0 }, visits);
-  const counts = Object.fromEntries(groups.map(([value, count]) => [JSON.parse(jsonOfValue(value)), count]));
+  const { groups } = run(rows, INDEXES, { index: "index0" }, { terms: counting("s"), visitsMax: visits });
+  const counts = Object.fromEntries(byValue(groups));
   expect(counts).toEqual({ a: 4, b: 3, z: 3 });
 });
 
 test("merged ranges, two terms and counts by an indexed field read few values", () => {
   const rows = new MemoryRows(INDEXES);
   for (let n = 0; n < 200; n++) rows.put(`k${n}`, { s: "ab"[n % 2], n: n >> 1, t: n < 198 ? "san jose" : "san mateo" });
-  const ask = (options, terms, countBy) => {
-    const { plan } = planQuery(INDEXES, options, { readable: [""], wanted: [], countBy }).plans[0];
+  const ask = (options, terms) => {
     rows.readCount = 0;
-    const page = run([rows], plan, { after: null, limit: 3, ...terms }, 2048);
-    expect(rows.readCount).toBeLessThan(countBy === undefined ? 20 : 1);
-    return { ...page, keys: page.hits.map(({ key }) => byteString(key)) };
+    const page = run(rows, INDEXES, { ...options, limit: 3 }, { terms, visitsMax: 2048 });
+    expect(rows.readCount).toBeLessThan(terms === undefined ? 20 : 1);
+    return page;
   };
   for (const index of ["index0", "index8", undefined]) {
     const options = { where: { s: { in: ["a", "b"] } }, orderBy: "n", reverse: true, index };
     const first = ask(options);
-    expect([...first.keys, ...ask(options, { after: first.hits[2].position }).keys].join()).toBe(
+    expect([...first.keys, ...ask({ ...options, after: first.cursor }).keys].join()).toBe(
       "k199,k198,k197,k196,k195,k194",
     );
   }
   expect(ask({ where: { t: { search: "m san" } } }).keys).toEqual(["k198", "k199"]);
-  expect(ask({}, { limit: 0 }, "s").groups.map(([, count]) => count)).toEqual([100, 100]);
+  expect([...ask({}, counting("s")).groups.values()]).toEqual([100, 100]);
 });
 
 test("ranges are merged by a field that has lists of values before and after it", () => {
   const rows = new MemoryRows(INDEXES);
   for (let n = 0; n < 8; n++) rows.put(`k${n}`, { s: n & 2 ? "a" : "long", n: n >> 2, b: n % 2 === 1 });
   const where = { s: { in: ["a", "long"] }, n: { in: [0, 1] }, b: { in: [true, false] } };
-  const { plan } = planQuery(INDEXES, { where, orderBy: "n", index: "index8" }, { readable: [""] }).plans[0];
   const keys = [];
-  for (let page = { hits: [], hasMore: true }; page.hasMore; keys.push(byteString(page.hits[0].key)))
-    page = run([rows], plan, { after: page.hits[0]?.position ?? null, limit: 1 }, 100);
+  for (let page = { cursor: undefined }; page.cursor !== null; keys.push(page.keys[0]))
+    page = run(rows, INDEXES, { where, orderBy: "n", index: "index8", after: page.cursor, limit: 1 });
   expect(keys).toEqual(numbers(8).map((n) => `k${n}`));
 });
 
 test("an offset is skipped in bounded pages without values", () => {
-  const { plan } = planQuery([], {}, { readable: [""] }).plans[0];
-  const steps = runQuery(plan, [0], { after: null, offset: 25_000, limit: 1, keysOnly: false });
+  const { query, plans } = planQuery([], { offset: 25_000, limit: 1 }, ALL_KEYS);
+  const steps = runSource(plans[0].source, [0], query);
   const asked = [];
   let next = steps.next([]);
   while (!next.done) {
-    const { after, limit, keysOnly } = next.value[0].step;
+    const { after, sink } = next.value[0].step;
+    const { limit, keysOnly } = sink;
     asked.push([limit, keysOnly]);
     const positions = numbers(limit, after === null ? 0 : Number(after) + 1).map((n) => String(n).padStart(5, "0"));
     const hits = positions.map((position) => ({ position, key: utf8(position), value: EMPTY_BYTES }));
@@ -366,66 +346,57 @@ test("an offset is skipped in bounded pages without values", () => {
 });
 
 test("numbered pages of a search race only plans of one order", () => {
-  const rivalOf = (options) => planQuery([INDEXES[1], INDEXES[9]], options, { readable: [""] }).rival;
+  const ordersOf = (options) => {
+    const { query, plans, competitorsOf } = planQuery([INDEXES[1], INDEXES[9]], options, ALL_KEYS);
+    return [plans[0], ...competitorsOf(plans[0])].map(({ source }) => signatureOfSource(source, query.scope));
+  };
   const where = { t: { search: "a" }, n: { gt: 0 } };
-  expect(rivalOf({ where })).toBeDefined();
-  expect(rivalOf({ where, offset: 0 })).toBeUndefined();
-  expect(rivalOf({ where, orderBy: "n", offset: 5 })).toBeDefined();
+  const counts = (orders) => [orders.length, new Set(orders).size];
+  expect(counts(ordersOf({ where }))).toEqual([2, 2]);
+  expect(counts(ordersOf({ where, offset: 0 }))).toEqual([2, 1]);
+  expect(counts(ordersOf({ where, orderBy: "n", offset: 5 }))).toEqual([2, 1]);
 });
 
 test("countBy refuses too many groups, and too long ones", () => {
   const groupsOf = (s) => {
     const rows = new MemoryRows(INDEXES);
     rows.put("k", { s }, 1, false);
-    return run(
-      [rows],
-      planQuery([], { scan: true }, { readable: [""], wanted: [], countBy: "s" }).plans[0].plan,
-      { after: null, limit: 0 },
-      9,
-    ).groups;
+    return [...run(rows, [], { scan: true }, { terms: counting("s"), visitsMax: 9 }).groups];
   };
   expect(groupsOf(numbers(10_000))).toHaveLength(10_000);
   expect(() => groupsOf(numbers(10_001))).toThrow("at most 10000 groups");
   expect(() => groupsOf("x".repeat(1 << 20))).toThrow("at most 1048576 bytes");
 });
 
-test("an index without strays gives the order only to a query that may not scan", () => {
+test("an index from before 0.2.0 gives the order only to a query that may not scan", () => {
   const older = [{ ...INDEXES[1], listsStrays: undefined }];
-  expect(planQuery(older, { orderBy: "n" }, { readable: [""] }).plans[0].plan.sorted).toBeNull();
-  expect(planQuery(older, { orderBy: "n", scan: true }, { readable: [""] }).plans.map(({ index }) => index)).toEqual([
-    null,
-  ]);
+  expect(planQuery(older, { orderBy: "n" }, ALL_KEYS).plans[0].scan.sorted).toBeNull();
+  expect(planQuery(older, { orderBy: "n", scan: true }, ALL_KEYS).plans.map(({ index }) => index)).toEqual([null]);
 });
 
 longTest("a value with 500,001 elements is tested like any other", () => {
   const rows = new MemoryRows(INDEXES);
   rows.put("long", { n: [...Array(500_000).fill(0), 2] });
   rows.put("short", { n: 1 });
-  const keysOf = (n) =>
-    run(
-      [rows],
-      planQuery(INDEXES, { where: { n } }, { readable: [""] }).plans[0].plan,
-      { after: null, limit: 9 },
-      100,
-    ).hits.map(({ key }) => byteString(key));
+  const keysOf = (n) => run(rows, INDEXES, { where: { n } }, { visitsMax: 100 }).keys;
   expect([keysOf(1), keysOf(2)]).toEqual([["short"], ["long"]]);
 });
 
 test("the best plan has the most equalities, and then the order", () => {
-  const best = (options) => planQuery(INDEXES.slice(0, 3), options, { readable: [""] }).plans[0];
+  const best = (options) => planQuery(INDEXES.slice(0, 3), options, ALL_KEYS).plans[0];
   expect(best({ where: { s: "a", n: { gt: 1 } }, orderBy: "n" })).toMatchObject({
     index: { number: 1 },
-    plan: { sorted: null, isExact: true },
+    scan: { sorted: null, isExact: true },
   });
   expect(best({ where: { b: true, s: "a" } }).index.number).toBe(3);
   expect(best({ orderBy: "n" }).index.number).toBe(2);
   expect(() => best({ where: { other: 1 }, orderBy: "n" })).toThrow("With the option scan");
   expect(() => best({ where: { n: "1" } })).toThrow("has $.n as a number, and the query has another type");
   const tags = { ...parseDefinition("byTag", { fields: { tags: { type: "string", separator: "," } } }), number: 1 };
-  expect(() => planQuery([tags], {}, { readable: [""], wanted: [], countBy: "tags" })).toThrow(
-    "name it in the option index",
+  expect(() => planQuery([tags], {}, counting("tags"))).toThrow("name it in the option index");
+  const after = btoa(
+    `${signatureOfSource(best({ orderBy: "n" }).source, { isReverse: false, isBackward: false })}position`,
   );
-  const after = cursorAt(best({ orderBy: "n" }).plan, "position");
   expect(() => best({ orderBy: "n", reverse: true, after })).toThrow("not a cursor of this query");
 });
 
@@ -465,7 +436,7 @@ test("any options are planned or refused with an error of ours", () => {
     { requiredKeys: ["where", "scan"] },
   );
   const property = fc.property(options, (given) => {
-    const outcome = caught(() => planQuery(INDEXES, given, { readable: [""] }));
+    const outcome = caught(() => planQuery(INDEXES, given, ALL_KEYS));
     return outcome instanceof EnvelopeError || outcome.plans.length > 0;
   });
   fc.assert(property, { seed: newSeed(), numRuns: scaled(2000) });
@@ -481,7 +452,7 @@ test.each(
     [{ $or: Array.from({ length: 300 }, (_, n) => ({ n })) }, "256 conditions in all, at where.$or[256].n"],
   ].map(([where, message]) => ({ where, message })),
 )("a filter is refused: $message", ({ where, message }) => {
-  expect(() => planQuery(INDEXES, { where, scan: true }, { readable: [""] })).toThrow(message);
+  expect(() => planQuery(INDEXES, { where, scan: true }, ALL_KEYS)).toThrow(message);
 });
 
 const PAIRS = { ...parseDefinition("pairs", { fields: { a: "number", b: "number" }, unique: true }), number: 9 };

@@ -49,7 +49,7 @@ test("a page of several steps takes none twice, and needs one request for each t
     expect(value.entries).toHaveLength(4);
     expect([steps.length, new Set(steps).size]).toEqual([2, 2]);
   }
-  expect([remote.requests, embedded.requests]).toEqual([["find", "query"], ["query"]]);
+  expect([remote.requests, embedded.requests]).toEqual([["find", "step"], ["step"]]);
 });
 
 longTest("an embedded page of a spread bucket continues from the first step of each shard", async () => {

@@ -2,13 +2,15 @@
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { connect, is } from "../../../src/client.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
-import { StepHits } from "../../../src/modules/query/run/matches.ts";
+import { StepMatches } from "../../../src/modules/query/run/matches.ts";
 import { ShardIndexes } from "../../../src/modules/query/shard/shard-indexes.ts";
 import { serve } from "../../cli/import/served-database.ts";
 import { longTest } from "../../scale.ts";
 import { limitVisits } from "./counted-steps.ts";
 
 const TICKET_COUNT = 1200;
+/** The values that the first plan rejects before another one begins. */
+const HEAD_START = 128;
 const NARROW = { where: { status: "closed", agent: 7 }, orderBy: "at", reverse: true, limit: 4 };
 
 let limit: Disposable;
@@ -34,7 +36,7 @@ async function desk(placement = "single") {
 
 /** Also checks that the page has counted every value that a step has read. */
 async function pageOf(bucket, query) {
-  using reads = spyOn(StepHits.prototype, "read");
+  using reads = spyOn(StepMatches.prototype, "read");
   const page = await bucket.find(query);
   expect(page.examined).toBe(reads.mock.calls.length);
   return page;
@@ -61,7 +63,7 @@ async function findsNarrowIndex(placement: string): Promise<void> {
       [() => query().count(), 6],
       [async () => [...(await query().countBy("team"))], [[1, 6]]],
     ]) {
-      using reads = spyOn(StepHits.prototype, "read");
+      using reads = spyOn(StepMatches.prototype, "read");
       expect(await work()).toEqual(wanted);
       expect(reads.mock.calls.length).toBeLessThan(300);
     }
@@ -70,18 +72,18 @@ async function findsNarrowIndex(placement: string): Promise<void> {
   await db.client.transaction((tx) => compare(tx.bucket("tickets")));
 }
 
-test("a rival gives the same pages, and reads few values", () => findsNarrowIndex("single"));
-longTest("a rival does so in a spread bucket", () => findsNarrowIndex("spread"));
+test("a competitor gives the same pages, and reads few values", () => findsNarrowIndex("single"));
+longTest("a competitor does so in a spread bucket", () => findsNarrowIndex("spread"));
 
-test("an embedded loop tries a rival although each step of the best plan finds a match", async () => {
+test("an embedded loop tries a competitor although each step of the best plan finds a match", async () => {
   await using db = await desk();
-  using reads = spyOn(StepHits.prototype, "read");
+  using reads = spyOn(StepMatches.prototype, "read");
   const where = { status: "closed", agent: is({ in: [7, 57, 107, 157] }) };
   expect(await Array.fromAsync(db.embedded.find({ where, orderBy: "at" }))).toHaveLength(24);
-  expect(reads.mock.calls.length).toBeLessThanOrEqual(64 + 24);
+  expect(reads.mock.calls.length).toBeLessThanOrEqual(HEAD_START + 24);
 });
 
-test("a page has no rival if its first step fills it, or if it rejects no value", async () => {
+test("a page has no competitor if its first step fills it, or if it rejects no value", async () => {
   await using db = await desk();
   const where = { status: "closed", team: 1 };
   for (const bucket of [db.remote, db.embedded]) {
@@ -91,12 +93,12 @@ test("a page has no rival if its first step fills it, or if it rejects no value"
   }
 });
 
-test("rivals that lose read at most as many values as the best plan has rejected, and one more step each", async () => {
+test("each competitor that loses reads at most a quarter more values than the winner has rejected", async () => {
   await using db = await desk();
   const where = { status: "closed", team: 1, agent: is({ gte: 0 }), isRare: true };
   const { entries, examined, index } = await pageOf(db.remote, { where });
   expect([entries.length, index]).toEqual([4, "team"]);
-  expect(examined).toBeWithin(1.5 * TICKET_COUNT, 2 * TICKET_COUNT + 2 * 64);
+  expect(examined).toBeWithin(2 * TICKET_COUNT, (1 + 2 * 1.25) * TICKET_COUNT);
 });
 
 test.each([
@@ -107,18 +109,18 @@ test.each([
       throw new EnvelopeError("CORRUPTION", "damage");
     },
   ],
-])("a query goes on without a rival that %s", async (_, answer) => {
+])("a query goes on without a competitor that %s", async (_, answer) => {
   await using db = await desk();
   const wanted = await db.remote.find({ ...NARROW, index: "byStatus" });
   limit[Symbol.dispose]();
   const { query } = ShardIndexes.prototype;
   limit = spyOn(ShardIndexes.prototype, "query").mockImplementation(function (bucket, step, nowMs) {
-    return step.plan.sorted === null ? query.call(this, bucket, { ...step, visitsMax: 128 }, nowMs) : answer();
+    return step.scan.sorted === null ? query.call(this, bucket, { ...step, visitsMax: 128 }, nowMs) : answer();
   });
   expect(await db.remote.find(NARROW)).toEqual(wanted);
 });
 
-test("a transaction whose query a rival has answered runs again after a new match", async () => {
+test("a transaction whose query a competitor has answered runs again after a new match", async () => {
   await using db = await desk();
   const counts = [];
   await db.client.transaction(async (tx) => {

@@ -5,7 +5,7 @@ import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { entriesOf, partsOf } from "../../../src/indexing/entry-format.ts";
 import { documentOf } from "../../../src/indexing/json-document.ts";
 import { planQuery } from "../../../src/modules/query/plan/planner.ts";
-import { firstStepOf } from "../../../src/modules/query/run/source-run.ts";
+import { stepOf } from "../../../src/modules/query/run/gathered.ts";
 import { keptAnswer, queryStep } from "../../../src/modules/query/run/query-step.ts";
 import { WrittenRows } from "../../../src/modules/query/run/written-rows.ts";
 
@@ -20,8 +20,8 @@ function newRows(): WrittenRows {
 }
 
 function step(n: number, rows = newRows()) {
-  const query = planQuery([INDEX], { where: { n } }, { readable: [""] });
-  return queryStep(rows, { ...firstStepOf(query.plans[0]!.plan, query), visitsMax: 1000 }, true);
+  const { query, plans } = planQuery([INDEX], { where: { n } }, { readable: [""] });
+  return queryStep(rows, { ...stepOf(plans[0].source, query), visitsMax: 1000, wasteMax: 1000 }, true);
 }
 
 const keysOf = (answer): string[] => keptAnswer(answer).hits.map(({ key }) => text(key));

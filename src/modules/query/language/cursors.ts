@@ -7,7 +7,7 @@
 import { byteString, bytesOfString } from "../../../core/bytes/bytes.ts";
 import { murmur3 } from "../../../core/bytes/murmur3.ts";
 import { hasWords } from "../../../indexing/definition.ts";
-import type { Plan } from "../../../indexing/query-types.ts";
+import type { OrderField, Scope } from "../../../indexing/query-types.ts";
 import { takesHighest } from "./filter.ts";
 
 const SIGNATURE_LENGTH = 8;
@@ -35,18 +35,22 @@ export function parseCursor(given: unknown): Cursor {
   return { signature: bytes.slice(0, SIGNATURE_LENGTH), position: bytes.slice(SIGNATURE_LENGTH) };
 }
 
-/** The cursors of the next and of the previous page. They only fit plans with the same order. */
-export function cursorsOf(
-  plan: Plan,
-  { after, first, last }: PageEnds,
-): { cursor: string | null; previous: string | null } {
+export interface Cursors {
+  /** The option `after` of the next page; null if this is the last. */
+  readonly cursor: string | null;
+  /** The option `before` of the previous page; null if this is the first. */
+  readonly previous: string | null;
+}
+
+/** The cursors only fit plans with the same signature, which is computed only if there is a cursor. */
+export function cursorsOf(scope: Scope, { after, first, last }: PageEnds, sign: () => string): Cursors {
   if (after === null && last === null) return { cursor: null, previous: null };
-  const signature = signatureOf(plan);
+  const signature = sign();
   const cursorAt = (position: string): string => Buffer.from(signature + position, "latin1").toString("base64url");
   const onward = last === null ? null : cursorAt(last);
   // The way back from an empty page must not leave out the hit at `after`.
-  const back = after === null ? null : cursorAt(first ?? nextTo(after, plan.isReverse));
-  return plan.isBackward ? { cursor: back, previous: onward } : { cursor: onward, previous: back };
+  const back = after === null ? null : cursorAt(first ?? nextTo(after, scope.isReverse));
+  return scope.isBackward ? { cursor: back, previous: onward } : { cursor: onward, previous: back };
 }
 
 function nextTo(position: string, isBelow: boolean): string {
@@ -55,11 +59,10 @@ function nextTo(position: string, isBelow: boolean): string {
   return position.slice(0, -1) + (last > 0 ? String.fromCharCode(last - 1) + HIGHEST_END : "");
 }
 
-export function signatureOf(plan: Plan): string {
-  // The statistics in a ranked position belong to the terms of its search, and to the weights of its index.
-  const search = plan.isRanked ? plan.terms!.flatMap(({ ranges }) => ranges.map(({ low }) => low)) : [];
-  let hash = search.reduce(hashOn, Number(takesHighest(plan)));
-  for (const { field, isOpposed } of plan.sorted ?? plan.walked) {
+/** `terms` are the spellings of a ranked search, to which the statistics in its positions belong. */
+export function signatureOf(order: readonly OrderField[], scope: Scope, terms: readonly string[]): string {
+  let hash = terms.reduce(hashOn, Number(takesHighest(scope)));
+  for (const { field, isOpposed } of order) {
     const kind = (field.folds ? "folded" : hasWords(field) ? field.type : "") + (isOpposed ? "opposed" : "");
     for (const step of [...field.path, ...(field.laterPaths?.flat() ?? []), kind]) hash = hashOn(hash, String(step));
   }

@@ -1,8 +1,10 @@
 /** Applies the filter and the order of a query to a document. Any thread. */
 import { unreachable } from "../../../core/assert.ts";
+import { hasStringAt } from "../../../core/bytes/bytes.ts";
 import { type Field, hasWords } from "../../../indexing/definition.ts";
 import type { Document } from "../../../indexing/json-document.ts";
-import type { Filter, OrderField, Plan, Within } from "../../../indexing/query-types.ts";
+import type { Filter, OrderField, Scope, Within } from "../../../indexing/query-types.ts";
+import type { Row } from "../../../indexing/rows.ts";
 import { cutValue, type Interval, isWithin, stringBytesOf, TAGS, unionOf } from "../../../indexing/value-format.ts";
 
 export const EVERYTHING: Filter = { kind: "all", of: [] };
@@ -52,7 +54,7 @@ export function sortedBy(order: readonly OrderField[], isReverse: boolean, docum
   for (const one of order) {
     const value = valueIn(one, isReverse, document);
     if (value === null) return null;
-    values += placed(one, value);
+    values += sortKeyOf(one, value);
     if (one.isLastIfAbsent && value === one.absent) break;
   }
   return values;
@@ -78,13 +80,13 @@ function valueIn(ordered: OrderField, isReverse: boolean, document: Document): s
     if (first === null || comesBefore(cut, first, isReverse !== isOpposed)) first = cut;
   }
   if (first !== null) return first[0] === exceptTag ? null : first;
-  return ordered.dropsStrays && document.valuesOf({ ...field, type: "any" }).some(() => true) ? null : absent;
+  return ordered.dropsMistyped && document.valuesOf({ ...field, type: "any" }).some(() => true) ? null : absent;
 }
 
 /**
  * Turns a value into its form in a position, and back. No value begins with another, so inverted ones sort in reverse.
  */
-export function placed({ isOpposed }: OrderField, value: string): string {
+export function sortKeyOf({ isOpposed }: OrderField, value: string): string {
   if (isOpposed !== true) return value;
   let inverted = "";
   for (let at = 0; at < value.length; at++) inverted += String.fromCharCode(0xff - value.charCodeAt(at));
@@ -92,8 +94,17 @@ export function placed({ isOpposed }: OrderField, value: string): string {
 }
 
 /** Whether the order of the query is descending, whichever way the plan walks. */
-export function takesHighest({ isReverse, isBackward }: Plan): boolean {
-  return isReverse !== (isBackward === true);
+export function takesHighest({ isReverse, isBackward }: Scope): boolean {
+  return isReverse !== isBackward;
+}
+
+/** Whether the query may find the document of an entry, whose key begins at the offset. */
+export function isInScope({ prefixes, excluded }: Scope, entry: Row, keyOffset: number): boolean {
+  const { keyMemory, keyStart, keyEnd } = entry;
+  if (excluded !== null && hasStringAt(keyMemory, keyStart + keyOffset, keyEnd, excluded)) return false;
+  for (let i = 0; i < prefixes.length; i++)
+    if (hasStringAt(keyMemory, keyStart + keyOffset, keyEnd, prefixes[i]!)) return true;
+  return false;
 }
 
 export function comesBefore(position: string, other: string, isReverse: boolean): boolean {

@@ -53,8 +53,8 @@ export function orderOf(options: Readonly<Record<string, unknown>>, { filter, fi
     const mayLack = includesMissing && intervals === null && !isRequired(field, filter);
     const absent = mayLack ? (isDescending ? MISSING : ABOVE_ALL) : null;
     // A field has a type only in a query that names its index. Such a query takes other types only on request.
-    const dropsStrays = (mayLack && field.type !== "any" && options["includeMissing"] !== true) || undefined;
-    return { field, intervals, absent, dropsStrays, isOpposed: isDescending !== isReverse || undefined };
+    const dropsMistyped = (mayLack && field.type !== "any" && options["includeMissing"] !== true) || undefined;
+    return { field, intervals, absent, dropsMistyped, isOpposed: isDescending !== isReverse || undefined };
   });
   // A field with one possible value sorts nothing, and an index need not have it in its place.
   const varying = isList ? fields.filter(({ intervals }) => intervals?.length !== 1 || !intervals[0]!.isPoint) : [];

@@ -1,19 +1,19 @@
 /**
- * Plans the walk over one part of an index, or over the keys. A part can be used if the query restricts its first field
- * or sorts by it. Equalities on the leading fields and a range on the next one give the ranges of the walk. Any thread.
+ * Plans the scans of indexes. A part of an index can be used if the query restricts its first field or sorts by it.
+ * Equalities on the leading fields and a range on the next one give the ranges of the scan. Any thread.
  */
 import { assert } from "../../../core/assert.ts";
 import { type Field, hasWords, type IndexDefinition, isOrdered } from "../../../indexing/definition.ts";
-import { type IndexPart, mistypedMark, tagOf } from "../../../indexing/entry-format.ts";
-import type { HitFields } from "../../../indexing/hash-document.ts";
-import type { Filter, Grouping, OrderField, Plan, SearchTerm } from "../../../indexing/query-types.ts";
+import { type IndexPart, mistypedMark, partsOf, tagOf } from "../../../indexing/entry-format.ts";
+import type { Filter, MergeScan, OrderField, RangeScan } from "../../../indexing/query-types.ts";
 import { type Range, rangeOfPrefix } from "../../../indexing/rows.ts";
 import { type Marks, marksOf } from "../../../indexing/search-words.ts";
 import { cutInterval, intervalOf, MISSING, unionOf } from "../../../indexing/value-format.ts";
-import { meetsTextsOnce, termBytesOf } from "../run/entry-walk.ts";
-import { conditionOn, type Order } from "../language/order.ts";
-import { keyRanges } from "./nulls-last.ts";
-import { conjunctsOf, isSameField, isUnindexable, withJoinedTerms } from "../language/where.ts";
+import { conditionOn } from "../language/order.ts";
+import { fieldsWith, type Query } from "../language/query.ts";
+import { conjunctsOf, isSameField, isUnindexable, withFoldedConditions, withJoinedTerms } from "../language/where.ts";
+import { meetsTextsOnce, type SearchTerm, termBytesOf } from "../text/posting-lists.ts";
+import type { NullsLast, Plan, PostingLists } from "./sources.ts";
 
 /** No condition lists more values than this, so the first field of a part can always be used. */
 const RANGES_MAX = 10_000;
@@ -22,17 +22,19 @@ const TERMS_MAX = 8;
 /** Of a plan that finds at most one document for each of its ranges. */
 export const SINGLE_SCORE = 100;
 
-export interface IndexPlan {
-  readonly plan: Plan;
-  /** Null in a plan that walks the keys. */
-  readonly index: IndexDefinition | null;
-}
-
-export interface ScoredPlan extends IndexPlan {
+/** A plan, with the facts by which it is compared with others. */
+export interface IndexPlan extends Plan {
+  readonly index: IndexDefinition;
+  readonly scan: RangeScan | MergeScan;
+  /** A higher score means fewer entries to visit. */
   readonly score: number;
-  /** Whether a condition restricts the walk, and whether a search does. */
-  readonly isRestricted: boolean;
+  /** The leading fields of the index that a condition restricts, and the fields of the order that the entries give. */
+  readonly restrictedCount: number;
+  readonly orderedCount: number;
+  /** Whether a search restricts the scan. */
   readonly walksWords: boolean;
+  /** Gives the same result as the scan; null unless that may be faster. */
+  readonly lists: PostingLists | null;
 }
 
 interface Ranges {
@@ -56,47 +58,58 @@ interface Restrictions {
   mergedField: number;
 }
 
-/** The parts of a query that all its plans share. */
-export interface QueryShape {
-  readonly filter: Filter;
-  readonly order: Order;
-  /** The first field of the order, if a walk over an index may give that order. */
-  readonly leading: OrderField | null;
-  /** The direction of the plans. */
-  readonly isReverse: boolean;
-  readonly isBackward: true | undefined;
-  readonly prefixes: readonly string[];
-  readonly excluded: string | undefined;
-  readonly hashFields: HitFields | undefined;
-  /** The field by which the matches are counted. */
-  readonly grouped: Field | null;
-  readonly isCount: boolean;
+/**
+ * The indexes cover the keys of the query. The best plan comes first. A merge takes at most `mergedMax` fields of the
+ * order from the entries, and a total gains nothing from more than one.
+ */
+export function plansOn(
+  indexes: readonly IndexDefinition[],
+  query: Query,
+  mergedMax = query.wanted.kind === "page" ? query.order.fields.length : 1,
+): IndexPlan[] {
+  const plans: IndexPlan[] = [];
+  for (const index of indexes) {
+    for (const part of partsOf(index)) {
+      const plan = planOn(part, query, mergedMax);
+      if (plan !== null) plans.push(plan);
+    }
+  }
+  return plans.length > 1 ? plans.sort((a, b) => b.score - a.score) : plans;
 }
 
-/** Null if the part is of no use. A higher score means fewer entries to visit. */
-export function planOn(part: IndexPart, shape: QueryShape, mayScan: boolean): ScoredPlan | null {
+/** The filter with the further conditions that let the fields that ignore case serve it. */
+export function foldedFilter(filter: Filter, indexes: readonly IndexDefinition[]): Filter {
+  const folded = fieldsWith(indexes, ({ folds }) => folds === true);
+  return folded.length === 0 ? filter : withFoldedConditions(filter, folded);
+}
+
+/** The field by which a query counts its matches, if any. */
+export function groupedBy({ wanted }: Query): Field | null {
+  return wanted.kind === "totals" && wanted.aggregate.function === "count" ? wanted.aggregate.by : null;
+}
+
+/** Null if the part is of no use. */
+function planOn(part: IndexPart, query: Query, mergedMax: number): IndexPlan | null {
   const { index, fields, searched } = part;
-  const { isRanked } = shape.order;
+  const { order, wanted } = query;
   const words = fields.findIndex(hasWords);
-  const filter = searched.length > 1 ? withJoinedTerms(shape.filter, fields[words]!, searched) : shape.filter;
-  const planned = walkOn(part, filter === shape.filter ? shape : { ...shape, filter }, mayScan);
-  if (planned === null || (isRanked && !(index.isRanked && planned.walksWords))) return null;
-  if (!planned.walksWords || !(isRanked || mayList(planned.plan, words, shape))) return planned;
-  const terms = termsOf(planned.plan, words);
+  const filter = searched.length > 1 ? withJoinedTerms(query.filter, fields[words]!, searched) : query.filter;
+  const plan = scanOn(part, filter === query.filter ? query : { ...query, filter }, mergedMax);
+  if (plan === null || (order.isRanked && !(index.isRanked && plan.walksWords))) return null;
+  const { source: scan } = plan;
+  if (!plan.walksWords || scan.kind !== "ranges") return plan;
+  if (order.isRanked) return { ...plan, source: { kind: "ranked", scan, terms: termsOf(scan, words) } };
+  // Posting lists have the entries of whole terms, and give no order by a field.
+  if (plan.orderedCount > 0 || scan.walked[words + 1]?.intervals) return plan;
+  const lists = { kind: "lists", scan, terms: termsOf(scan, words) } as const;
   // A walk would split each text into words to count it once, unless its entries prove that.
-  const isWorthLists =
-    isRanked || terms.length > 1 || (shape.isCount && !(planned.plan.isExact && meetsTextsOnce(planned.plan)));
-  return isWorthLists ? { ...planned, plan: { ...planned.plan, terms, isRanked } } : planned;
-}
-
-/** Lists have the entries of whole terms, and give no order by a field. */
-function mayList({ walked, sorted, merge, tail, strays }: Plan, words: number, shape: QueryShape): boolean {
-  const givesOrder = sorted === null && shape.order.fields.length > 0;
-  return !givesOrder && !walked[words + 1]?.intervals && !merge && !tail && !strays;
+  const isTotal = wanted.kind === "totals";
+  if (lists.terms.length === 1 && !(isTotal && !(scan.isExact && meetsTextsOnce(scan)))) return plan;
+  return { ...plan, source: isTotal ? lists : scan, lists };
 }
 
 /** The first terms of the search in the walked field at this place. */
-function termsOf({ head, walked, filter }: Plan, words: number): SearchTerm[] {
+function termsOf({ head, walked, filter }: RangeScan, words: number): SearchTerm[] {
   const conjuncts = conjunctsOf(filter);
   const leading = walked.slice(0, words);
   const proven = leading.map(({ field }) => conjuncts.indexOf(conditionOn(field, filter)!));
@@ -115,51 +128,50 @@ function termsOf({ head, walked, filter }: Plan, words: number): SearchTerm[] {
   return terms;
 }
 
-function walkOn(part: IndexPart, shape: QueryShape, mayScan: boolean): ScoredPlan | null {
+function scanOn(part: IndexPart, query: Query, mergedMax: number): IndexPlan | null {
   const { index, head, fields } = part;
-  const { filter, order, isReverse, isBackward, prefixes, excluded, hashFields } = shape;
-  if (shape.leading === null && conditionOn(fields[0]!, filter) === undefined) return null;
-  const walk = restrictions(fields, shape, index.listsStrays === true, mayScan);
-  const conditionCount = conjunctsOf(filter).length;
-  if (walk.walked[0]!.intervals === null) return null;
-  // An index that only gives the order may be walked as a whole. A page accepts that if no other index could do better.
-  const mayWalkAll = mayScan || conditionCount === 0 || (!shape.isCount && isUnindexable(filter));
-  if (walk.usedCount === 0 && !mayWalkAll) return null;
+  const { filter, order } = query;
+  const isPage = query.wanted.kind === "page";
+  if (order.fields.length === 0 && conditionOn(fields[0]!, filter) === undefined) return null;
+  const walk = restrictions(part, query);
   const { walked, isInOrder, usedCount, pointCount, mergedField } = walk;
+  const conditionCount = conjunctsOf(filter).length;
+  if (walked[0]!.intervals === null) return null;
+  // An index that only gives the order may be walked as a whole. A page accepts that if no other index could do better.
+  if (usedCount === 0 && !(query.mayScan || conditionCount === 0 || (isPage && isUnindexable(filter)))) return null;
   const { ranges, starts, isWhole } = rangesOf(head, walked, mergedField);
   const isExact = isWhole && usedCount === conditionCount;
   const sorted = isInOrder ? null : order.fields;
-  const fieldCount = mergedField < 0 ? 0 : mergedCount(part, shape, walk);
-  // A count must meet each entry once, so it cannot turn round for the keys of an opposed field.
-  const mayOrderKeys = !(shape.isCount && shape.leading?.isOpposed);
-  const isLastField = fieldCount === order.fields.length && mergedField + fieldCount === fields.length && mayOrderKeys;
-  const merge =
-    fieldCount === 0 ? undefined : { starts, isLastField, fieldCount: fieldCount > 1 ? fieldCount : undefined };
-  const isSingle = index.isUnique && pointCount === fields.length;
+  // The range of the only condition needs no marks.
+  const marks = conditionCount === 1 && usedCount === 1 ? null : marksFor(fields, filter);
+  const groupAt = isExact ? groupPlace(part, query, isInOrder) : -1;
+  // biome-ignore format: a list
+  let scan: RangeScan | MergeScan = { kind: "ranges", head, ranges, filter, sorted, walked, isExact, marks, groupAt, mistyped: [] };
+  const fieldCount = mergedField < 0 ? 0 : mergedCount(part, order.fields.slice(0, mergedMax), walk);
+  if (fieldCount > 0) {
+    // A total must meet each entry once, so it cannot turn round for the keys of an opposed field.
+    const mayOrderKeys = isPage || !order.fields[0]!.isOpposed;
+    const isLastField =
+      fieldCount === order.fields.length && mergedField + fieldCount === fields.length && mayOrderKeys;
+    scan = { ...scan, kind: "merge", sorted: order.fields, starts, fieldCount, isLastField };
+  }
+  const source = walk.orderField < 0 ? scan : inOrder(scan, part, order.fields, walk.orderField);
   const score =
-    (isSingle ? SINGLE_SCORE : 0) +
+    (index.isUnique && pointCount === fields.length ? SINGLE_SCORE : 0) +
     4 * (usedCount + pointCount) +
-    (isInOrder ? 2 : merge ? 0.9 + fieldCount / 10 : 0) -
+    (isInOrder ? 2 : fieldCount > 0 ? 0.9 + fieldCount / 10 : 0) -
     // Without a search, a walk passes an entry for each word of each document.
     (walked.some(({ field, intervals }) => intervals === null && hasWords(field)) ? 0.5 : 0) -
     fields.length / 100;
-  // The range of the only condition needs no marks.
-  const marks = conditionCount === 1 && usedCount === 1 ? undefined : marksFor(fields, filter);
-  // An older index does not tell that a document has further values of another type.
-  const grouping = groupingOf(
-    shape,
-    isExact && index.listsStrays && order.fields.length === 1 ? fields : [],
-    isInOrder,
-  );
-  const { number } = index;
-  // biome-ignore format: a list
-  const plan = { number, head, ranges, walked, sorted, isReverse, isBackward, filter, isExact, prefixes, excluded, hashFields, marks, merge, grouping };
   return {
-    plan: walk.orderField < 0 ? plan : inOrder(plan, part, order.fields, walk.orderField),
+    source,
     index,
+    scan: source.kind === "nullsLast" ? source.scan : source,
     score,
-    isRestricted: usedCount > 0,
+    restrictedCount: usedCount,
+    orderedCount: isInOrder ? order.fields.length : fieldCount,
     walksWords: walked.some(({ field, intervals }) => intervals !== null && hasWords(field)),
+    lists: null,
   };
 }
 
@@ -186,39 +198,39 @@ function rangesOf(head: string, walked: readonly OrderField[], mergedField: numb
   return { ranges, starts, isWhole };
 }
 
-/** Undefined unless the filter searches the words of one of the fields. */
-function marksFor(fields: readonly Field[], filter: Filter): Marks | undefined {
+/** Null unless the filter searches the words of one of the fields. */
+function marksFor(fields: readonly Field[], filter: Filter): Marks | null {
   const field = fields.find(hasWords);
-  if (field === undefined) return undefined;
+  if (field === undefined) return null;
   const starts: string[] = [];
   for (const one of conjunctsOf(filter))
     if (one.kind === "within" && isSameField(one.field, field) && one.intervals.length === 1)
       starts.push(one.intervals[0]!.low);
-  return starts.length === 0 ? undefined : marksOf(starts);
+  return starts.length === 0 ? null : marksOf(starts);
 }
 
-/** `proving` are the fields of entries that prove a match. An order by another field may still leave the match out. */
-export function groupingOf(
-  { grouped, order }: QueryShape,
-  proving: readonly Field[],
-  isInOrder: boolean,
-): Grouping | undefined {
-  if (grouped === null) return undefined;
-  const isCounted = isInOrder || isSameField(order.fields[0]!.field, grouped);
-  return { field: grouped, at: isCounted ? proving.findIndex((field) => isSameField(field, grouped)) : -1 };
+/**
+ * The `groupAt` of an exact scan. An older index does not tell that a document has further values of another type. An
+ * order by another field, which the entries do not give, may still leave a match out.
+ */
+function groupPlace({ index, fields }: IndexPart, query: Query, isInOrder: boolean): number {
+  const by = groupedBy(query);
+  const sorted = query.order.fields;
+  if (by === null || !index.listsStrays || sorted.length !== 1) return -1;
+  return isInOrder || isSameField(sorted[0]!.field, by) ? fields.findIndex((field) => isSameField(field, by)) : -1;
 }
 
-/** The first fields of the order that follow each other in the part. A count gains nothing from the later ones. */
-function mergedCount({ index, fields }: IndexPart, { order, isCount }: QueryShape, walk: Restrictions): number {
+/** The first fields of the order that follow each other in the part. */
+function mergedCount({ index, fields }: IndexPart, order: readonly OrderField[], walk: Restrictions): number {
   const follows = (sorted: OrderField, place: number): boolean => {
     const at = walk.mergedField + place;
     const field = fields[at];
-    if (isCount || field === undefined || !isSameField(sorted.field, field)) return false;
+    if (field === undefined || !isSameField(sorted.field, field)) return false;
     const used = walk.walked[at]!.intervals;
     return used === null ? index.listsStrays === true || hasAllValues(sorted, field) : used === sorted.intervals;
   };
-  const other = order.fields.findIndex((sorted, place) => place > 0 && !follows(sorted, place));
-  return other < 0 ? order.fields.length : other;
+  const other = order.findIndex((sorted, place) => place > 0 && !follows(sorted, place));
+  return other < 0 ? order.length : other;
 }
 
 /** Whether all values that count for the order have the type of the indexed field. */
@@ -227,42 +239,43 @@ function hasAllValues(sorted: OrderField, field: Field): boolean {
 }
 
 /**
- * Completes a plan that takes its order from the fields at `first` and after. Its ranges find only the values of each
- * field's own type. So it also needs the strays, and the documents without the first field.
+ * Completes a scan that takes its order from the fields at `first` and after. Its ranges find only the values of each
+ * field's own type. So it also needs the mistyped documents, and those without the first field.
  */
-function inOrder(plan: Plan, { index, head, fields }: IndexPart, order: readonly OrderField[], first: number): Plan {
-  const { merge } = plan;
-  const { absent, dropsStrays } = order[0]!;
-  // Only a merged walk over a later field meets the entries with MISSING by itself.
-  const hasTail = absent !== null && (merge === undefined || first === 0) && plan.ranges.length > 0;
-  const sorted = merge && (hasTail ? order.with(0, { ...order[0]!, absent: null }) : order);
-  const walked = [...plan.walked];
-  let strays: Plan["strays"];
-  let laterStrays: Range[] | undefined;
-  for (let place = 0; place < (merge?.fieldCount ?? 1); place++) {
+function inOrder(
+  given: RangeScan | MergeScan,
+  { index, head, fields }: IndexPart,
+  order: readonly OrderField[],
+  first: number,
+): RangeScan | MergeScan | NullsLast {
+  const { absent, dropsMistyped = false } = order[0]!;
+  const isMerge = given.kind === "merge";
+  // Only a merge by a later field meets the entries with MISSING by itself.
+  const needsNulls = absent !== null && (!isMerge || first === 0) && given.ranges.length > 0;
+  const sorted = isMerge ? (needsNulls ? order.with(0, { ...order[0]!, absent: null }) : order) : null;
+  const walked = [...given.walked];
+  const mistyped: RangeScan["mistyped"][number][] = [];
+  for (let place = 0; place < (isMerge ? given.fieldCount : 1); place++) {
     const at = first + place;
     const { intervals, isOpposed } = order[place]!;
-    const hasStrays = index.listsStrays === true && !hasAllValues(order[place]!, fields[at]!);
-    const field: Field = hasStrays ? { ...fields[at]!, type: "any" } : fields[at]!;
-    const takesMissing = sorted !== undefined && sorted[place]!.absent !== null;
+    const takesOtherTypes = index.listsStrays === true && !hasAllValues(order[place]!, fields[at]!);
+    const field: Field = takesOtherTypes ? { ...fields[at]!, type: "any" } : fields[at]!;
+    const takesMissing = sorted !== null && sorted[place]!.absent !== null;
     walked[at] = { field, intervals, absent: takesMissing ? MISSING : null, isOpposed };
-    if (!hasStrays) continue;
-    const range = rangeOfPrefix(head + mistypedMark(at));
-    const stray = { ...walked[at]!, absent: null, exceptTag: tagOf(fields[at]!)! };
-    if (place > 0) laterStrays = [...(laterStrays ?? []), range];
-    else strays = { range, sorted: sorted ? sorted.with(0, stray) : walked.with(at, stray) };
+    if (!takesOtherTypes) continue;
+    // The ranges have the documents whose value of the field's own type counts. For a later field both scans meet them.
+    const other = { ...walked[at]!, absent: null, exceptTag: tagOf(fields[at]!)! };
+    const own = place > 0 ? sorted! : (sorted?.with(0, other) ?? walked.with(at, other));
+    mistyped.push({ range: rangeOfPrefix(head + mistypedMark(at)), sorted: own });
   }
-  const tail = hasTail ? { at: first, absent, dropsStrays } : undefined;
-  return { ...plan, walked, sorted: sorted ?? null, strays, laterStrays, tail };
+  const scan = isMerge ? { ...given, walked, mistyped, sorted: sorted! } : { ...given, walked, mistyped };
+  return needsNulls ? { kind: "nullsLast", scan, at: first, absent, dropsMistyped } : scan;
 }
 
 /** Restricts the leading fields to points, and at most one more to ranges. */
-function restrictions(
-  fields: readonly Field[],
-  { filter, order, leading }: QueryShape,
-  listsStrays: boolean,
-  mayScan: boolean,
-): Restrictions {
+function restrictions({ index, fields }: IndexPart, { filter, order, mayScan }: Query): Restrictions {
+  const [leading] = order.fields;
+  const listsMistyped = index.listsStrays === true;
   const isInOrder = order.fields.length === 0;
   const walk: Restrictions = { walked: [], usedCount: 0, pointCount: 0, isInOrder, orderField: -1, mergedField: -1 };
   let rangeCount = 1;
@@ -273,12 +286,12 @@ function restrictions(
     const isOrder = isOpen && leading?.intervals === used && isSameField(leading.field, field) && walk.orderField < 0;
     const isTyped = used !== null || leading?.field.type === field.type;
     // A later field would break ties, and an older index lacks other types. A query that may scan accepts neither.
-    const isLikeScan = at === fields.length - 1 && (isTyped || listsStrays);
+    const isLikeScan = at === fields.length - 1 && (isTyped || listsMistyped);
     const hasAllHits = leading?.field.type === "any" ? isLikeScan || !mayScan : isTyped;
     // The walk is in the order of this field if all fields before it have one value.
     const isWalkOrder = rangeCount <= 1 && !order.isList;
     const givesOrder = isOrder && isWalkOrder && hasAllHits;
-    const isMerged = isOrder && !isWalkOrder && (isTyped || listsStrays);
+    const isMerged = isOrder && !isWalkOrder && (isTyped || listsMistyped);
     if (isMerged) walk.mergedField = at;
     if (givesOrder || isMerged) walk.orderField = at;
     const intervals = used ?? (givesOrder || isMerged ? [intervalOf(tagOf(field)!)] : null);
@@ -290,11 +303,4 @@ function restrictions(
     rangeCount *= used.length;
   }
   return walk;
-}
-
-export function scanPlan(shape: QueryShape): Plan {
-  const { filter, order, isReverse, isBackward, prefixes, excluded, hashFields } = shape;
-  const sorted = order.fields.length === 0 ? null : order.fields;
-  const walk = { number: 0, head: "", ranges: keyRanges(shape), walked: [], sorted, isReverse, isBackward };
-  return { ...walk, filter, isExact: false, prefixes, excluded, hashFields, grouping: groupingOf(shape, [], false) };
 }

@@ -7,27 +7,21 @@ import type { Filter, Within } from "../../../indexing/query-types.ts";
 import { ABOVE_ALL, TAGS } from "../../../indexing/value-format.ts";
 import { hasSearch } from "../language/filter.ts";
 import { conditionOn } from "../language/order.ts";
-import type { QueryShape, ScoredPlan } from "./index-plan.ts";
+import type { Query } from "../language/query.ts";
+import type { IndexPlan } from "./index-plan.ts";
 import { conjunctsOf, isSameField, isUnindexable } from "../language/where.ts";
 
 const PATHS_SHOWN_MAX = 4;
 
-/**
- * `written` is the filter without the alternatives that a search adds. `partial` is an index that would serve the query
- * if it covered all its keys.
- */
-export function noPlan(
-  indexes: readonly IndexDefinition[],
-  shape: QueryShape,
-  written: Filter,
-  partial: IndexDefinition | undefined,
-): EnvelopeError {
-  const [sorted] = shape.order.fields;
-  const restricted = conjunctsOf(shape.filter).flatMap((one) => (one.kind === "within" ? [one.field] : []));
-  const wanted = fieldToIndex(shape);
+/** `partial` is an index that would serve the query if it covered all its keys. */
+export function noPlan(query: Query, partial: IndexDefinition | undefined): EnvelopeError {
+  const { indexes } = query;
+  const [sorted] = query.order.fields;
+  const restricted = conjunctsOf(query.filter).flatMap((one) => (one.kind === "within" ? [one.field] : []));
+  const wanted = fieldToIndex(query);
   const first = wanted?.field ?? restricted[0] ?? sorted?.field;
   const other = indexes.flatMap(partsOf).find(({ fields }) => first !== undefined && isSameField(fields[0]!, first));
-  const paths = [...new Set(fieldsIn(shape.filter).map(({ path }) => pathText(path)))].slice(0, PATHS_SHOWN_MAX);
+  const paths = [...new Set(fieldsIn(query.filter).map(({ path }) => pathText(path)))].slice(0, PATHS_SHOWN_MAX);
   let why =
     wanted === undefined
       ? `no index serves the conditions on ${paths.join(", ") || "the values"}; restrict a field to values or a range of one type`
@@ -49,7 +43,7 @@ export function noPlan(
   const hasOtherType =
     partial === undefined &&
     other !== undefined &&
-    conditionOn({ ...other.fields[0]!, type: "any" }, shape.filter) !== undefined;
+    conditionOn({ ...other.fields[0]!, type: "any" }, query.filter) !== undefined;
   // The words of `$search` come from an index, so the query only lacks a condition on the fields before them.
   const worded = indexes
     .flatMap(partsOf)
@@ -57,7 +51,7 @@ export function noPlan(
   if (
     worded !== undefined &&
     partial === undefined &&
-    (shape.order.isRanked || restricted.some((one) => one.laterPaths))
+    (query.order.isRanked || restricted.some((one) => one.laterPaths))
   ) {
     const leading = worded.fields.slice(0, worded.fields.findIndex(hasWords)).map(({ path }) => pathText(path));
     const needed = `a value of the index's type for ${leading.join(" and ")}, or a list of a few hundred at most`;
@@ -67,18 +61,17 @@ export function noPlan(
     why = `the index ${quoted(partial.name)} covers only some keys; give its prefix or name it`;
   else if (hasOtherType)
     why = `the index ${quoted(other.index.name)} has ${pathText(first!.path)} as a ${other.fields[0]!.type}, and the query has another type. Convert the value to that type`;
-  if (wanted === undefined && sorted !== undefined && shape.leading === null)
-    why = `no index lists the values without ${pathText(sorted.field.path)}, which includeMissing asks for; leave it out, or restrict an indexed field`;
   // An index of the query's type would find none of the values that the present one has.
-  if (wanted !== undefined && !hasOtherType) why += `. ${adviceFor(wanted, shape)}`;
-  if (conjunctsOf(written).some(({ kind }) => kind === "any"))
+  if (wanted !== undefined && !hasOtherType) why += `. ${adviceFor(wanted, query)}`;
+  // The rules of `searchable` add alternatives that the user has not written.
+  if (conjunctsOf(query.filterWith([])).some(({ kind }) => kind === "any"))
     why += ". A query uses one index, so run one query for each side of $or";
-  if (shape.order.isRanked) return new EnvelopeError("NO_INDEX", why);
+  if (query.order.isRanked) return new EnvelopeError("NO_INDEX", why);
   return new EnvelopeError("NO_INDEX", `${why}. With the option scan the query runs anyway, and may read all keys`);
 }
 
 /** Throws if more than an index is missing for `$relevance`. `unranked` are the plans of the query without it. */
-export function requireRanked(unranked: readonly ScoredPlan[], filter: Filter): void {
+export function requireRanked(unranked: readonly IndexPlan[], filter: Filter): void {
   if (!conjunctsOf(filter).some((one) => one.kind === "within" && hasWords(one.field)))
     throw invalidArgument("$relevance needs $search or search in where, outside $or and $not");
   const older = unranked.find(({ walksWords }) => walksWords)?.index;
@@ -95,9 +88,10 @@ interface WantedField {
 }
 
 /** The first field of an index that would answer the query. Only after an equality can a second one give the order. */
-function fieldToIndex({ filter, order, leading, isCount }: QueryShape): WantedField | undefined {
+function fieldToIndex({ filter, order, wanted }: Query): WantedField | undefined {
+  const [leading] = order.fields;
   const conditions = conjunctsOf(filter).filter((one) => !order.isRanked || hasSearch(one));
-  if (leading !== null && (conditions.length === 0 || (!isCount && isUnindexable(filter))))
+  if (leading !== undefined && (conditions.length === 0 || (wanted.kind === "page" && isUnindexable(filter))))
     return { field: leading.field, type: null };
   const usable = conditions.filter((one) => one.kind === "within").filter((one) => typeIn(one) !== null);
   const equality =
@@ -114,9 +108,9 @@ function typeIn({ field, intervals }: Within): string | null {
 }
 
 /** Advises an index that begins with `first`, and goes on with the fields of the order. */
-function adviceFor(first: WantedField, { filter, order, leading }: QueryShape): string {
+function adviceFor(first: WantedField, { filter, order }: Query): string {
   const wanted = [first];
-  for (const { field } of leading === null ? [] : order.fields) {
+  for (const { field } of order.fields) {
     if (wanted.some((one) => pathText(one.field.path) === pathText(field.path))) continue;
     const condition = conditionOn(field, filter);
     wanted.push({ field, type: condition === undefined ? null : typeIn(condition) });

@@ -3,7 +3,7 @@ import type * as proto from "../../../../packaging/generated/envelopedb_pb.js";
 import { invalidArgument } from "../../../core/errors.ts";
 import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
 import { AGGREGATE_FUNCTIONS } from "../../../wire/find-request-format.ts";
-import { PAGE_BYTES_MAX } from "../run/gathered.ts";
+import { PAGE_BYTES_MAX } from "../language/query.ts";
 import { parseObject } from "../language/sent-options.ts";
 import { askAbout, parsedIndex } from "./http-calls.ts";
 import { entryMessage } from "../../../server/grpc/entry-message.ts";

@@ -24,7 +24,7 @@ import { Right } from "../../../record/system/access-format.ts";
 import { act, isOperator, query, type Task } from "../../../server/admin/actor.ts";
 import type { AdminOperation } from "../../../server/command-api/command-rights.ts";
 import { type IndexChange, NodeIndexes } from "../node.ts";
-import { indexNamed } from "../plan/planner.ts";
+import { indexNamed } from "../language/query.ts";
 import { typeWarning } from "../plan/type-sample.ts";
 import { mayReadAll, readSamples } from "./samples.ts";
 import { lookUp, performing, type Requester, readShards, unreadyError } from "./shard-reads.ts";

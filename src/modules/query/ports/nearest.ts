@@ -29,9 +29,10 @@ import { rangeOfPrefix } from "../../../indexing/rows.ts";
 import type { ScanEntry } from "../../../record/result.ts";
 import { NodeIndexes } from "../node.ts";
 import { indexAdvice } from "../plan/no-plan.ts";
-import { LIMIT_MAX, planQuery, usableIndexes } from "../plan/planner.ts";
+import { LIMIT_MAX, PAGE_BYTES_MAX, usableIndexes } from "../language/query.ts";
+import { planQuery } from "../plan/planner.ts";
+import { scanOf } from "../plan/sources.ts";
 import { EXCLUDED, type Excluding } from "../language/sent-options.ts";
-import { PAGE_BYTES_MAX } from "../run/gathered.ts";
 import { readingTask } from "./queries.ts";
 import { checkPaths } from "./samples.ts";
 import { performing, type Requester, readShards, unreadyError, withDefinitions } from "./shard-reads.ts";
@@ -166,19 +167,21 @@ function planSearch(
   const { index, head, fields } = vectorPart(usableIndexes(indexes, name), options, asked);
   const { dimensions, efSearch } = fields[0]!.vector!;
   const vector = Buffer.from(parseVector(options["vector"], dimensions).buffer).toString("base64");
-  const query = planQuery(
+  const { query, plans } = planQuery(
     indexes,
     { where, keysOnly, index: name, scan: true },
-    { readable: commonPrefixes(asked, index.prefixes), wanted: requester.hashFields },
+    { readable: commonPrefixes(asked, index.prefixes), hashFields: requester.hashFields },
   );
-  const { filter, prefixes, hashFields } = query.plans[0]!.plan;
+  const { filter } = scanOf(plans[0]!.source);
+  const { prefixes } = query.scope;
+  const hashFields = query.scope.hashFields ?? undefined;
   const k = countOf(options, "k", [1, LIMIT_MAX], DEFAULT_K);
   const { number } = index;
   const hasFilter = filter.kind !== "all" || filter.of.length > 0;
-  const indexed = query.plans.slice(0, -1).map(({ plan }) => ({
-    number: plan.number,
-    ranges: [...plan.ranges, rangeOfPrefix(plan.head + WIDE)],
-  }));
+  const indexed = plans.slice(0, -1).map(({ source, index }) => {
+    const { ranges, head } = scanOf(source);
+    return { number: index!.number, ranges: [...ranges, rangeOfPrefix(head + WIDE)] };
+  });
   return {
     index,
     field: fields[0]!,
@@ -191,7 +194,7 @@ function planSearch(
       filter: hasFilter ? filter : null,
       prefixes,
       excluded: (given as Excluding)[EXCLUDED],
-      keysOnly: query.keysOnly,
+      keysOnly: query.wanted.kind === "page" && query.wanted.keysOnly,
       hashFields,
     },
     efSearch: countOf(options, "efSearch", [1, EF_SEARCH_MAX], efSearch),

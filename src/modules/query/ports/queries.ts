@@ -3,20 +3,18 @@
 import { type BucketRef, layoutOf } from "../../../cluster/api/request.ts";
 import { caught, EnvelopeError } from "../../../core/errors.ts";
 import { shardsOf } from "../../../core/token-table.ts";
-import { awaited, runCatching, type Waiting } from "../../../core/waiting.ts";
+import { awaited, catching, runCatching, type Waiting } from "../../../core/waiting.ts";
 import { isUnready, type Progress } from "../../../indexing/index-reads.ts";
-import type { Aggregate } from "../../../indexing/query-types.ts";
 import { jsonOfValue } from "../../../indexing/value-format.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { Task } from "../../../server/admin/actor.ts";
 import type { Found } from "../../../wire/found-format.ts";
 import { NodeIndexes } from "../node.ts";
-import { PAGE_BYTES_MAX } from "../run/gathered.ts";
-import { type AskedShards, racePlans } from "../run/race.ts";
-import type { Answered } from "../run/plan-run.ts";
-import { explanationOf } from "../plan/plan-text.ts";
-import { planQuery, type Query } from "../plan/planner.ts";
+import { type AskedTotal, PAGE_BYTES_MAX, type Query } from "../language/query.ts";
 import { sentOptions } from "../language/sent-options.ts";
+import { explanationOf } from "../plan/plan-text.ts";
+import { type PlannedQuery, planQuery } from "../plan/planner.ts";
+import { type Answered, fingerprintOf, type Reply, type Round, race } from "../run/race.ts";
 import { type Begun, relayPage, type SentQuery } from "./relayed-page.ts";
 import { lookUp, performing, type Requester, readShards, unreadyError, withDefinitions } from "./shard-reads.ts";
 
@@ -36,7 +34,15 @@ export interface Grouped {
   readonly index: string | null;
 }
 
-/** One page. modules/query/plan/planner.ts checks the options. If `sent` is given, its options are used. */
+/** Values and results are JSON. With `by`, `result` is null. Without it, there are no groups. */
+export interface Aggregated {
+  readonly result: string | null;
+  /** In the order of their values. */
+  readonly groups: readonly { readonly value: string; readonly result: string }[];
+  readonly index: string | null;
+}
+
+/** One page. modules/query/language/query.ts checks the options. If `sent` is given, its options are used. */
 export function* find(requester: Requester, options: unknown, sent?: SentQuery): Waiting<Found> {
   if (sent === undefined) return yield* plannedPage(requester, options);
   const outcome = yield* awaited<Found | EnvelopeError>((done) => findSent(requester, sent, done));
@@ -57,30 +63,35 @@ export function findSent(requester: Requester, sent: SentQuery, done: (outcome: 
 /** One page that this node plans. It continues from the steps that are `begun`. */
 function plannedPage(requester: Requester, options: unknown, begun?: Begun): Waiting<Found> {
   return performing(requester, readingTask(requester, "find"), function* (bucket) {
-    const { page, cursor, previous, index, examined } = yield* answer(requester, bucket, options, {
-      counts: false,
-      begun,
-    });
+    const { page, cursor, previous, index, examined } = yield* answer(requester, bucket, options, { begun });
     const indexes = requester.actor.coordinator.partOf(NodeIndexes);
     return indexes.inOwnTime({ type: "found", entries: page.hits, cursor, index, examined, previous });
   });
 }
 
 /** Counts the documents that `find` would give on all its pages. */
-export function countFound(requester: Requester, options: unknown): Waiting<Counted> {
-  return performing(requester, readingTask(requester, "find|count"), function* (bucket) {
-    const { page, index } = yield* answer(requester, bucket, options, { counts: true });
-    return { count: page.matchCount, index };
-  });
+export function* countFound(requester: Requester, options: unknown): Waiting<Counted> {
+  const { page, index } = yield* totalOf(requester, { function: "count", by: null }, options);
+  return { count: page.matchCount, index };
 }
 
 /** Counts the same documents by the values that they have in a field. */
-export function countFoundBy(requester: Requester, field: string, options: object): Waiting<Grouped> {
-  return performing(requester, readingTask(requester, "find|count"), function* (bucket) {
-    const { page, index } = yield* answer(requester, bucket, { ...options, after: null }, { counts: true, by: field });
-    const sorted = page.groups!.toSorted(([one], [other]) => (one < other ? -1 : 1));
-    return { groups: sorted.map(([value, count]) => ({ value: jsonOfValue(value), count })), index };
-  });
+export function* countFoundBy(requester: Requester, by: string, options: object): Waiting<Grouped> {
+  const { groups, index } = yield* aggregate(requester, { function: "count", by }, options);
+  return { groups: groups.map(({ value, result }) => ({ value, count: Number(result) })), index };
+}
+
+/** A total that reads fields of the same documents. */
+export function* aggregate(requester: Requester, total: AskedTotal, options: object): Waiting<Aggregated> {
+  const { page, index } = yield* totalOf(requester, total, { ...options, after: null });
+  const results = page.totals!.results();
+  if (total.by === null) return { result: results[0]![1], groups: [], index };
+  return { result: null, groups: results.map(([value, result]) => ({ value: jsonOfValue(value), result })), index };
+}
+
+function totalOf(requester: Requester, total: AskedTotal, options: unknown): Waiting<Answered> {
+  const task = readingTask(requester, "find|count");
+  return performing(requester, task, (bucket) => answer(requester, bucket, options, { total }));
 }
 
 /** The plans of a page as text. It reads no shard of the bucket. */
@@ -99,71 +110,59 @@ export function readingTask({ bucket }: Requester, command: string): Task {
 }
 
 interface Question {
-  readonly counts: boolean;
-  readonly by?: string;
+  readonly total?: AskedTotal;
   readonly begun?: Begun | undefined;
-  /** Makes the aggregate of a count, whose fields depend on the bucket's present definitions. */
-  readonly aggregateOf?: () => Aggregate;
 }
 
-export function answer(
-  requester: Requester,
-  bucket: BucketRef,
-  options: unknown,
-  question: Question,
-): Waiting<Answered> {
-  const { counts, by, aggregateOf } = question;
-  let { begun } = question;
-  const readable = requester.actor.principal.readablePrefixes(bucket.name);
-  const wanted = counts ? [] : requester.hashFields;
-  const plan = (): Query => {
-    const terms = { readable, wanted, countBy: by, isCount: counts, replyBytesMax: requester.replyBytesMax };
-    const query = planQuery(bucket.indexes, options, terms);
-    return counts ? { ...query, limit: 0, aggregate: aggregateOf?.() } : query;
+function answer(requester: Requester, bucket: BucketRef, options: unknown, question: Question): Waiting<Answered> {
+  const { actor, hashFields, replyBytesMax } = requester;
+  const terms = {
+    readable: actor.principal.readablePrefixes(bucket.name),
+    total: question.total,
+    hashFields,
+    replyBytesMax,
   };
-  return withDefinitions(requester, bucket, plan, (query) => {
-    const progress = begun?.bucketId === bucket.id && begun.layout === layoutOf(bucket) ? begun : undefined;
+  let { begun } = question;
+  const plan = (): PlannedQuery => planQuery(bucket.indexes, options, terms);
+  return withDefinitions(requester, bucket, plan, (planned) => {
+    const fits = begun?.bucketId === bucket.id && begun.layout === layoutOf(bucket);
+    const rounds = fits && begun!.fingerprint === fingerprintOf(planned) ? begun!.rounds : [];
     // A repeated run has to see the present.
     begun = undefined;
-    return runPlans(requester, bucket, query, progress);
+    return runRace(requester, bucket, planned, rounds);
   });
 }
 
-/** Returns an error if no plan is usable. */
-function* runPlans(
+/** The first rounds have been answered already. Returns an error if no plan is usable. */
+function* runRace(
   requester: Requester,
   bucket: BucketRef,
-  query: Query,
-  progress: Progress | undefined,
+  planned: PlannedQuery,
+  answered: Progress["rounds"],
 ): Waiting<Answered | EnvelopeError> {
   const { within } = requester;
-  const outcome = yield* racePlans(query, askedShards(requester, bucket, query), progress);
+  const { query } = planned;
+  const running = race(planned, within === undefined ? shardsOf(bucket) : [...shardsOf(bucket), OWN_WRITES]);
+  let next = running.next([]);
+  for (let at = 0; !next.done; at++)
+    next = running.next(answered[at] ?? (yield* catching(readRound(requester, bucket, query, next.value))));
+  const outcome = next.value;
   if (isUnready(outcome)) return unreadyError(outcome.definition, outcome);
-  for (const covered of outcome.page.covered) within?.cover(covered);
+  for (const covered of outcome.page.covered) within?.cover(query, covered);
   return outcome;
 }
 
-function askedShards(requester: Requester, bucket: BucketRef, query: Query): AskedShards {
+function* readRound(requester: Requester, bucket: BucketRef, query: Query, round: Round): Waiting<Reply> {
   const { within } = requester;
-  const pageBytes = query.wholeBytesMax ?? PAGE_BYTES_MAX;
-  return {
-    shards: within === undefined ? shardsOf(bucket) : [...shardsOf(bucket), OWN_WRITES],
-    *read({ planned, steps }, visitsMax, runs) {
-      const past = within?.pastOf(planned.plan);
-      const stored = within === undefined ? steps : steps.filter(({ shard }) => shard !== OWN_WRITES);
-      const queries = stored.map(({ shard, step }) => ({
-        shard,
-        query: (bound: number) =>
-          ({
-            kind: "query",
-            step: { ...step, visitsMax: Math.min(bound, visitsMax), past },
-            takesExamined: true,
-          }) as const,
-      }));
-      const listedBytes = runs.reduce((sum, run) => sum + run.listedBytes, 0);
-      const answers = yield* readShards(requester, bucket, queries, runs.length * pageBytes, listedBytes);
-      if (within === undefined) return answers;
-      return [...answers, ...steps.slice(stored.length).map(({ step }) => within.ownStep(planned, step))];
-    },
-  };
+  const { plan, steps, wasteMax, runCount, listedBytes } = round;
+  const past = within?.pastOf(query);
+  const stored = within === undefined ? steps : steps.filter(({ shard }) => shard !== OWN_WRITES);
+  const queries = stored.map(({ shard, step }) => ({
+    shard,
+    query: (visitsMax: number) => ({ kind: "step", step: { ...step, visitsMax, wasteMax, past } }) as const,
+  }));
+  const pageBytes = (query.wanted.kind === "page" && query.wanted.wholeBytesMax) || PAGE_BYTES_MAX;
+  const answers = yield* readShards(requester, bucket, queries, runCount * pageBytes, listedBytes);
+  if (within === undefined) return answers;
+  return [...answers, ...steps.slice(stored.length).map(({ step }) => within.ownStep(plan, { ...step, wasteMax }))];
 }

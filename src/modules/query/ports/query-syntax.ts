@@ -15,7 +15,7 @@ import { EnvelopeError } from "../../../core/errors.ts";
 import { quoted } from "../../../core/given-options.ts";
 import { parseExact } from "../../../core/text/exact-json.ts";
 import type { IndexField } from "../../../indexing/definition.ts";
-import { LIMIT_MAX } from "../plan/planner.ts";
+import { LIMIT_MAX } from "../language/query.ts";
 
 const DEPTH_MAX = 64;
 /** The conditions are counted here too, so that a long query is refused before all of it is translated. */

@@ -86,8 +86,8 @@ function send(requester: Requester, bucket: BucketRef | null, sent: SentQuery, d
     if (layoutOf(bucket) !== layout) goOn();
     else if (isError(answer)) done(inBucket(bucket, new EnvelopeError(answer.code, answer.message)));
     else if (bucket.seed !== seed) done(CREATED_ANEW);
-    else if (isUnready(answer)) goOn();
     else if ("rounds" in answer) goOn(begunIn(bucket, answer));
+    else if (isUnready(answer)) goOn();
     else done(indexes.inOwnTime(answer));
   });
 }

@@ -5,7 +5,7 @@ import { bytesOfString, utf8 } from "../../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../../core/errors.ts";
 import { runAll, runCatching, type Waiting } from "../../../core/waiting.ts";
 import { type IndexDefinition, type IndexField, showDefinition } from "../../../indexing/definition.ts";
-import { indexNamed } from "../plan/planner.ts";
+import { indexNamed } from "../language/query.ts";
 import { CommandType, rangeOf } from "../../../record/command-format.ts";
 import { errorAmong, orThrow } from "../../../record/result.ts";
 import { Right } from "../../../record/system/access-format.ts";

@@ -5,7 +5,7 @@ import { OPERATORS } from "../../../core/given-options.ts";
 import { parseExact } from "../../../core/text/exact-json.ts";
 import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
 import { AGGREGATE_FUNCTIONS, packVector } from "../../../wire/find-request-format.ts";
-import { LIMIT_MAX } from "../plan/planner.ts";
+import { LIMIT_MAX } from "../language/query.ts";
 import { askAbout, parsedIndex } from "./http-calls.ts";
 import { TIMEOUT } from "../../../server/http/json-operations.ts";
 import { bytesFields, bytesFrom, bytesJson } from "../../../server/http/json-values.ts";

@@ -13,7 +13,7 @@ import { PathSearch, SearchBudget } from "../../../keys/json/path-search.ts";
 import type { ConnectedClient } from "../../../server/command-api/command-client.ts";
 import { mapOf, type ReplyValue, writeReply } from "../../../server/command-api/replies.ts";
 import { sortedBy } from "../language/filter.ts";
-import { LIMIT_MAX } from "../plan/planner.ts";
+import { LIMIT_MAX } from "../language/query.ts";
 import { nearest } from "./nearest.ts";
 import { countFound, find } from "./queries.ts";
 import { type Knn, parseSearchQuery, typeName, type Where } from "./query-syntax.ts";

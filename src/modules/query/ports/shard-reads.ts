@@ -9,15 +9,15 @@ import { runAll, type Waiting } from "../../../core/waiting.ts";
 import type { IndexDefinition } from "../../../indexing/definition.ts";
 import type { HitFields } from "../../../indexing/hash-document.ts";
 import type { IndexAnswer, IndexQuery, Unready } from "../../../indexing/index-reads.ts";
-import type { Plan, QueryAnswer, QueryStep } from "../../../indexing/query-types.ts";
+import type { QueryAnswer, QueryStep } from "../../../indexing/query-types.ts";
 import type { Actor, Task } from "../../../server/admin/actor.ts";
 import { onBucket } from "../../../server/admin/buckets.ts";
 import { pagedKeys, untilShare } from "../../../server/scan/key-walk.ts";
 import type { Found } from "../../../wire/found-format.ts";
 import { NodeIndexes } from "../node.ts";
-import { PAGE_BYTES_MAX } from "../run/gathered.ts";
-import type { Covered } from "../run/page-types.ts";
-import type { IndexPlan } from "../plan/planner.ts";
+import { PAGE_BYTES_MAX, type Query } from "../language/query.ts";
+import type { Plan } from "../plan/sources.ts";
+import type { Covered } from "../run/gathered.ts";
 
 /** The hits of a page pin the answers that they come from, which may be so much longer. */
 const PINNED_FACTOR = 2;
@@ -53,16 +53,16 @@ export interface Requester {
 
 /** The part that a transaction has in one of its queries (transaction-query.ts). */
 export interface Within {
-  /** The field of the steps in the shards. Throws if a transaction cannot use the plan. */
-  pastOf(plan: Plan): QueryStep["past"];
+  /** The field of the steps in the shards. Throws if a transaction cannot run the query. */
+  pastOf(query: Query): QueryStep["past"];
   /** A step over the transaction's own writes. */
-  ownStep(planned: IndexPlan, step: Omit<QueryStep, "visitsMax">): QueryAnswer;
-  cover(covered: Covered): void;
+  ownStep(plan: Plan, step: Omit<QueryStep, "visitsMax">): QueryAnswer;
+  cover(query: Query, covered: Covered): void;
 }
 
-export interface ShardQuery<Query> {
+export interface ShardQuery<Asked> {
   readonly shard: number;
-  readonly query: (visitsMax: number) => Query;
+  readonly query: (visitsMax: number) => Asked;
 }
 
 /** Runs `work` if the actor has the right. */
@@ -131,13 +131,13 @@ function* planAndRun<Planned, Value>(
  * Sends the reads at once, when the user has a share of the node. The request is filling pages of up to `pageBytes`
  * together, and holds `listedBytes` in the lists of search terms. Throws the first error.
  */
-export function* readShards<Query extends IndexQuery>(
+export function* readShards<Asked extends IndexQuery>(
   requester: Requester,
   bucket: BucketRef,
-  queries: readonly ShardQuery<Query>[],
+  queries: readonly ShardQuery<Asked>[],
   pageBytes = PAGE_BYTES_MAX,
   listedBytes = 0,
-): Waiting<readonly IndexAnswer<Query, Found>[]> {
+): Waiting<readonly IndexAnswer<Asked, Found>[]> {
   const { coordinator, pace } = requester.actor;
   const { account, awaitsWrites } = requester;
   const keptBytes = listedBytes + (requester.keptBytes?.() ?? 0);

@@ -12,13 +12,14 @@ import { covers, type IndexDefinition } from "../../../indexing/definition.ts";
 import { type Entry, entriesOf, type IndexPart, partsOf, WIDE } from "../../../indexing/entry-format.ts";
 import { isUnready } from "../../../indexing/index-reads.ts";
 import { documentOf } from "../../../indexing/json-document.ts";
-import type { Plan, QueryAnswer, QueryStep } from "../../../indexing/query-types.ts";
+import type { QueryAnswer, QueryStep, Scope } from "../../../indexing/query-types.ts";
 import { type Range, rangeOfPrefix, restOf } from "../../../indexing/rows.ts";
 import type { PendingVersion } from "../../../keys/transaction-context.ts";
 import { orThrow, type Result } from "../../../record/result.ts";
 import { NodeIndexes } from "../node.ts";
 import { MergedOrder } from "../run/merged-order.ts";
-import type { IndexPlan } from "../plan/planner.ts";
+import type { Query } from "../language/query.ts";
+import type { Plan, Walk } from "../plan/sources.ts";
 import { keptAnswer, queryStep } from "../run/query-step.ts";
 import { WrittenRows } from "../run/written-rows.ts";
 import type { Requester, Within } from "./shard-reads.ts";
@@ -63,20 +64,19 @@ class TransactionQuery implements Within {
     this.#view = view;
   }
 
-  pastOf(plan: Plan): QueryStep["past"] {
+  pastOf({ scope, order }: Query): QueryStep["past"] {
     // A field of a hash expires without a new version, so no condition would notice that.
-    if (plan.hashFields !== undefined) throw invalidArgument("a transaction has no queries on hashes");
+    if (scope.hashFields !== null) throw invalidArgument("a transaction has no queries on hashes");
     // A rank depends on the number of documents with each term, so any write of one would be a conflict.
-    if (plan.isRanked) throw invalidArgument("a transaction has no order by $relevance; search before it begins");
-    this.#past ??= { moment: this.#view.moment, hidden: this.#writtenKeys(plan) };
+    if (order.isRanked) throw invalidArgument("a transaction has no order by $relevance; search before it begins");
+    this.#past ??= { moment: this.#view.moment, hidden: this.#writtenKeys(scope) };
     return this.#past;
   }
 
-  ownStep({ index }: IndexPlan, step: Omit<QueryStep, "visitsMax">): QueryAnswer {
-    const { plan } = step;
-    const { head } = plan;
+  ownStep({ index }: Plan, step: Omit<QueryStep, "visitsMax">): QueryAnswer {
+    const { head } = step.scan;
     const rows = this.#rows.getOrInsertComputed(head, () => {
-      const keys = this.#writtenKeys(plan);
+      const keys = this.#writtenKeys(step.scope);
       // One turn makes all these entries, so a long text stays wide, as it is in an index that does not rank.
       const part = index && partsOf(unranked(index)).find((one) => one.head === head);
       const walked = part ? { head, entries: keys.flatMap((key) => this.#entriesOf(part, key)) } : { keys };
@@ -85,17 +85,17 @@ class TransactionQuery implements Within {
     return keptAnswer(queryStep(rows, { ...step, visitsMax: this.#indexes.visitsMax }, true));
   }
 
-  cover({ plan, after, before, lacking }: Parameters<Within["cover"]>[0]): void {
+  cover({ scope }: Query, { scan, after, before, lacking }: Parameters<Within["cover"]>[1]): void {
     const { bucket, bucketId, account } = this.#view;
-    const { head, prefixes, strays, laterStrays = [] } = plan;
-    const asides = head === "" ? [] : [rangeOfPrefix(head + WIDE), ...(strays ? [strays.range] : []), ...laterStrays];
+    const { head } = scan;
+    const asides = scan.kind === "keys" ? [] : [rangeOfPrefix(head + WIDE), ...scan.mistyped.map(({ range }) => range)];
     const read = spanReader(this.#indexes, bucket, account);
     this.covered.push({
       bucket,
       bucketId,
       head,
-      prefixes,
-      ranges: rangesOf(plan, after, before),
+      prefixes: scope.prefixes,
+      ranges: rangesOf(scan, scope, after, before),
       asides,
       lacking,
       read,
@@ -120,7 +120,7 @@ class TransactionQuery implements Within {
   }
 
   /** Throws TOO_LARGE. */
-  #writtenKeys({ prefixes }: Plan): readonly string[] {
+  #writtenKeys({ prefixes }: Scope): readonly string[] {
     if (this.#keys !== null) return this.#keys;
     const { bucket, own } = this.#view;
     const keys = [...own.changesIn(bucket.name).keys()].filter((key) => covers(prefixes, key));
@@ -138,9 +138,10 @@ function unranked({ isRanked: _, ...index }: IndexDefinition): IndexDefinition {
 }
 
 /** A page depends only on the entries after its cursor, up to and including the first hit that it has no room for. */
-function rangesOf(plan: Plan, after: string | null, before: string | null): readonly Range[] {
-  const { head, ranges, sorted, merge, isReverse } = plan;
-  if (merge) return new MergedOrder(plan).covering(after, before);
+function rangesOf(scan: Walk, scope: Scope, after: string | null, before: string | null): readonly Range[] {
+  const { head, ranges, sorted } = scan;
+  const { isReverse } = scope;
+  if (scan.kind === "merge") return new MergedOrder(scan, scope).covering(after, before);
   if (sorted !== null) return ranges;
   const lowest = isReverse ? before : after;
   const highest = isReverse ? after : before && `${before}\x00`;

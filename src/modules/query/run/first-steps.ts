@@ -1,27 +1,26 @@
 /**
- * Begins a query on the thread of its shards, with the first step of each walk that its best usable plan needs.
- * That gives most pages. Otherwise plan-race.ts continues from these steps, so no checked step is taken twice.
- * Shard thread.
+ * Begins a query on the thread of its shards. The first step usually gives the page, which then needs no race and no
+ * copy. Otherwise the race runs here for a bounded time, and a node continues it from the answers, so that no checked
+ * step is taken twice. Shard thread.
  */
 import { LentPage, PageBuffer } from "../../../core/bytes/page-buffer.ts";
+import { caught, EnvelopeError } from "../../../core/errors.ts";
 import { isUnready, type Progress, type Unready } from "../../../indexing/index-reads.ts";
-import type { FoundPage, Plan, QueryAnswer, QueryStep, StepAnswer } from "../../../indexing/query-types.ts";
+import type { FoundPage, QueryAnswer, QueryStep, Scope, StepAnswer } from "../../../indexing/query-types.ts";
 import { cursorsOf } from "../language/cursors.ts";
-import { PAGE_BYTES_MAX } from "./gathered.ts";
-import { firstVisitsMax, PlanRun } from "./plan-run.ts";
-import type { IndexPlan, Query } from "../plan/planner.ts";
-import { firstStepOf } from "./source-run.ts";
-import { keptAnswer } from "./query-step.ts";
+import { PAGE_BYTES_MAX } from "../language/query.ts";
 import { conjunctsOf } from "../language/where.ts";
+import { beginsWithValues, nullEntries } from "../plan/nulls-last.ts";
+import type { PlannedQuery } from "../plan/planner.ts";
+import { signatureOfSource, type Walk } from "../plan/sources.ts";
+import { stepOf } from "./gathered.ts";
+import { keptAnswer } from "./query-step.ts";
+import { fingerprintOf, firstWasteMax, race } from "./race.ts";
 
 /** The hits of several steps. One for the thread. */
 const MERGED = new PageBuffer();
-
-/**
- * A plan has two rounds of first steps at most, and so has its tail or a page that it skips. A longer offset must not
- * block.
- */
-const ROUNDS_MAX = 4;
+/** The thread serves no other request during these rounds. */
+const ROUNDS_MAX = 8;
 /** Hits of so many bytes fit into any page with their framing and cursor. The node decides about more. */
 const HIT_BYTES_MAX = PAGE_BYTES_MAX / 4;
 
@@ -35,96 +34,97 @@ export interface LocalShards {
 }
 
 /** With `mayBeShort`, a page may end with its step. A page is valid until the next step. Throws like `read`. */
-export function firstSteps(query: Query, local: LocalShards, mayBeShort: boolean): FoundPage | Progress | Unready {
-  let outcome!: FoundPage | Progress | Unready;
-  for (const planned of query.plans) {
-    outcome = firstStepsOf(planned, query, local, mayBeShort);
-    if (!isUnready(outcome)) break;
-  }
-  return outcome;
-}
-
-function firstStepsOf(
-  planned: IndexPlan,
-  query: Query,
+export function firstSteps(
+  planned: PlannedQuery,
   local: LocalShards,
   mayBeShort: boolean,
 ): FoundPage | Progress | Unready {
-  const { shards } = local;
-  const { plan } = planned;
-  const visitsMax = Math.min(local.visitsMax, firstVisitsMax(query));
-  if (plan.isRanked) return firstRounds(planned, query, local, null);
-  const firstStep = firstStepOf(plan, query);
-  const mayBePage = shards.length === 1 && query.offset === 0 && firstStep.plan === plan && !plan.isBackward;
+  const { query, plans } = planned;
+  const { scope, after, wanted } = query;
+  const { source, index } = plans[0]!;
+  const scan = source.kind === "nullsLast" && beginsWithValues(source, query) ? source.scan : source;
+  const mayBePage = local.shards.length === 1 && wanted.kind === "page" && wanted.offset === 0 && !scope.isBackward;
+  if (!mayBePage || (scan.kind !== "keys" && scan.kind !== "ranges") || scan.sorted !== null)
+    return firstRounds(planned, local, null);
+  const hasCompetitors = planned.competitorsOf(plans[0]!).length > 0;
+  const nulls = source.kind === "nullsLast" ? nullEntries(source) : undefined;
   // Checking the syntax is a quarter of a loop over all values.
-  const isUnchecked = mayBePage && mayBeShort && local.parsesValues === true && takesAllJson(plan) && !query.keysOnly;
-  const first = local.read(shards[0]!, { ...firstStep, visitsMax, isUnchecked });
-  // A loop of short pages would never give a rival or the lists of a search their turn.
-  const acceptsShort = (): boolean =>
-    mayBeShort && !query.rival && !plan.terms && query.lateRivalsOf(plan).length === 0;
-  if (mayBePage && isPage(first, query.limit, acceptsShort)) {
-    const page = first.hits.buffer;
-    page.count = Math.min(page.count, query.limit);
-    const { after } = query;
-    const { cursor, previous } = cursorsOf(plan, {
-      after,
-      first: after === null || page.count === 0 ? undefined : page.positionAt(0),
-      last: first.reached === null ? null : page.positionAt(page.count - 1),
-    });
-    return {
-      page: first.hits,
-      cursor,
-      previous,
-      index: planned.index?.name ?? null,
-      examined: first.examinedCount!,
-      isUnchecked,
-    };
-  }
-  return firstRounds(planned, query, local, isUnchecked ? null : first);
+  const isUnchecked = mayBeShort && local.parsesValues === true && takesAllJson(scan, scope) && !wanted.keysOnly;
+  const { visitsMax } = local;
+  const { sink } = stepOf(scan, query);
+  const wasteMax = firstWasteMax(hasCompetitors);
+  // biome-ignore format: a list
+  const first = local.read(local.shards[0]!, { scope, scan, sink, from: null, after, before: null, visitsMax, wasteMax, isUnchecked, nulls: nulls ?? undefined });
+  // A loop of short pages would never give a competitor its turn.
+  if (!isPage(first, wanted.limit, mayBeShort && !hasCompetitors) || (first.reached === null && nulls === null))
+    return firstRounds(planned, local, isUnchecked ? null : first);
+  const page = first.hits.buffer;
+  page.count = Math.min(page.count, wanted.limit);
+  const ends = {
+    after,
+    first: after === null || page.count === 0 ? undefined : page.positionAt(0),
+    last: first.reached === null ? null : page.positionAt(page.count - 1),
+  };
+  const { cursor, previous } = cursorsOf(scope, ends, () => signatureOfSource(source, scope));
+  return { page: first.hits, cursor, previous, index: index?.name ?? null, examined: first.examinedCount, isUnchecked };
 }
 
 /** `first` is the answer to the very first step, if that has been taken. */
 function firstRounds(
-  planned: IndexPlan,
-  query: Query,
+  planned: PlannedQuery,
   local: LocalShards,
   first: StepAnswer | Unready | null,
 ): FoundPage | Progress | Unready {
-  const visitsMax = Math.min(local.visitsMax, firstVisitsMax(query));
-  const run = new PlanRun(planned, local.shards, query);
-  const rounds: QueryAnswer[][] = [];
-  let byteCount = 0;
-  while (!run.isDone && rounds.length < ROUNDS_MAX && !run.isMidway) {
-    const answers: QueryAnswer[] = [];
-    for (const { shard, step } of run.steps) {
-      const isTaken = rounds.length + answers.length === 0 && first !== null;
-      const answer = isTaken ? first : local.read(shard, { ...step, visitsMax });
-      if (isUnready(answer)) return answer;
-      answers.push(keptAnswer(answer));
-    }
+  const { visitsMax } = local;
+  const running = race(planned, local.shards);
+  const rounds: (QueryAnswer | Unready)[][] = [];
+  let next = running.next([]);
+  for (let byteCount = 0, visitCount = 0; !next.done && rounds.length < ROUNDS_MAX && visitCount < visitsMax; ) {
+    const { steps, wasteMax } = next.value;
+    const answers = caught(() =>
+      steps.map(({ shard, step }) => {
+        const answer = (rounds.length === 0 && first) || local.read(shard, { ...step, visitsMax, wasteMax });
+        return isUnready(answer) ? answer : keptAnswer(answer);
+      }),
+    );
+    // The race may survive the error. But only a failed request reports damage, so the node repeats the round.
+    if (answers instanceof EnvelopeError && rounds.length > 0) break;
+    if (answers instanceof EnvelopeError) throw answers;
     rounds.push(answers);
-    for (const { hits } of answers) for (const { key, value } of hits) byteCount += key.length + value.length;
+    for (const answer of answers) {
+      if (isUnready(answer)) continue;
+      const { hits, reached, examinedCount, wastedCount } = answer;
+      for (const { key, value } of hits) byteCount += key.length + value.length;
+      // A step that has paused before the end of its share has used up its visits or its time.
+      const isSpent = reached !== null && wastedCount < wasteMax && !hasFilledPage(answer, steps[0]!.step);
+      visitCount += (isSpent ? visitsMax : Math.max(examinedCount, wastedCount)) / local.shards.length;
+    }
     if (byteCount > HIT_BYTES_MAX) break;
-    run.take(answers);
+    next = running.next(answers);
   }
-  if (!run.isDone) return { plan: planned.plan, rounds };
-  const { page, cursor, previous, index, examined } = run.result(run.examinedCount);
+  if (!next.done) return { fingerprint: fingerprintOf(planned), rounds };
+  if (isUnready(next.value)) return { unready: next.value.unready };
+  const { page, cursor, previous, index, examined } = next.value;
   return { page: new LentPage(MERGED.fill(page.hits)), cursor, previous, index, examined };
 }
 
-function takesAllJson({ head, sorted, filter, hashFields }: Plan): boolean {
-  return head === "" && sorted === null && hashFields === undefined && conjunctsOf(filter).length === 0;
+function hasFilledPage({ hits }: QueryAnswer, { scan, sink }: Pick<QueryStep, "scan" | "sink">): boolean {
+  return sink.kind === "page" && hits.length === sink.limit && "sorted" in scan && scan.sorted === null;
+}
+
+function takesAllJson({ kind, filter }: Walk, { hashFields }: Scope): boolean {
+  return kind === "keys" && hashFields === null && conjunctsOf(filter).length === 0;
 }
 
 /** Whether the answer of a bucket's only shard needs no merge and no further step. */
 function isPage(
   answer: StepAnswer | Unready,
   limit: number,
-  acceptsShort: () => boolean,
+  mayBeShort: boolean,
 ): answer is StepAnswer & { readonly hits: LentPage } {
-  if (isUnready(answer) || answer.hasWide || answer.hasStrays || answer.needsTail) return false;
+  if (isUnready(answer) || answer.hasWide || answer.hasMistyped || answer.hasNulls) return false;
   const { hits, reached } = answer;
   if (!(hits instanceof LentPage) || hits.buffer.byteCount > HIT_BYTES_MAX) return false;
   const { count } = hits.buffer;
-  return reached === null || count > limit || (count > 0 && acceptsShort());
+  return reached === null || count > limit || (count > 0 && mayBeShort);
 }

@@ -1,50 +1,94 @@
-/** Merges the answers of steps into one page, and keeps no more hits than the page has. Any thread. */
+/**
+ * The sink of a query on its node. It merges the answers of steps, and keeps no more hits than the page has. Any
+ * thread.
+ */
 import { byteString } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
-import type { Hit, Plan, QueryAnswer } from "../../../indexing/query-types.ts";
-import { Groups } from "../totals/groups.ts";
-import type { Covered, Page, PageRequest } from "./page-types.ts";
-import { sortHits } from "./matches.ts";
-import type { Stage } from "../plan/nulls-last.ts";
-import { Totals } from "../totals/totals.ts";
+import type { Hit, QueryAnswer, Scan, ShardStep } from "../../../indexing/query-types.ts";
+import { PAGE_BYTES_MAX, type Request, type WantedPage } from "../language/query.ts";
+import type { MappedScan } from "../plan/nulls-last.ts";
+import { fieldsOf, Totals } from "../totals/totals.ts";
+import { sortHits } from "./sinks.ts";
 
-/** A page ends before its limit if its keys and values would exceed this. It has at least one hit. */
-export const PAGE_BYTES_MAX = 4 * 1024 * 1024;
-/** The same for a page with an offset, unless its port takes less. */
-export const WHOLE_PAGE_BYTES_MAX = 32 * 1024 * 1024;
-/** Generated clients of gRPC accept only the former. So a page also counts the framing of each hit, and its own. */
+/** Generated clients of gRPC accept only PAGE_BYTES_MAX. So a page also counts the framing of each hit, and its own. */
 const HIT_FRAMING_BYTES = 48;
 const PAGE_FRAMING_BYTES = 1024;
 
-/** The best hits, the count, the groups and the totals of the rounds so far. */
+/** The result of a source. */
+export interface Page {
+  /** In the direction of the scope. */
+  readonly hits: readonly Hit[];
+  readonly hasMore: boolean;
+  /** The position after which the page begins, beyond its offset; null on the first page. */
+  readonly after: string | null;
+  readonly covered: readonly Covered[];
+  /** The number of all matches, if the query wants totals. */
+  readonly matchCount: number;
+  /** Null unless its aggregate reads fields. */
+  readonly totals: Totals | null;
+}
+
+/** The page depends on the documents of a scan between these of its positions. Null is no bound. */
+export interface Covered extends Pick<MappedScan, "scan" | "lacking"> {
+  readonly after: string | null;
+  /** The first hit after the page. */
+  readonly before: string | null;
+}
+
+/**
+ * The first step of a scan. The page has `hitCount` hits so far, and `earlierCount` of them come before all that the
+ * step can find. It asks for one more hit than it takes, which tells whether another page follows.
+ */
+export function stepOf(
+  scan: Scan,
+  { scope, after, wanted }: Request,
+  hitCount = 0,
+  earlierCount = 0,
+): ShardStep["step"] {
+  if (wanted.kind === "totals") return { scope, scan, sink: wanted, from: null, after, before: null };
+  const { limit, keysOnly } = wanted;
+  const sink = {
+    kind: "page",
+    limit: Math.max(1, limit + 1 - earlierCount),
+    roomCount: limit + 1 - hitCount,
+    keysOnly,
+  } as const;
+  return { scope, scan, sink, from: null, after, before: null };
+}
+
 export class Gathered {
+  readonly request: Request;
   hits: readonly Hit[] = [];
   /** The position of the first hit that the page has no room for. */
   before: string | null = null;
   matchCount = 0;
-  readonly request: PageRequest;
+  readonly #totals: Totals | null;
   #roundCount = 0;
-  readonly #groups: Groups | undefined;
-  readonly #totals: Totals | undefined;
-  readonly #isReverse: boolean;
 
-  constructor({ grouping, isReverse }: Plan, request: PageRequest) {
+  constructor(request: Request) {
+    const { wanted } = request;
     this.request = request;
-    this.#groups = grouping && new Groups();
-    this.#totals = request.aggregate && new Totals(request.aggregate);
-    this.#isReverse = isReverse;
+    this.#totals =
+      wanted.kind === "totals" && fieldsOf(wanted.aggregate).length > 0 ? new Totals(wanted.aggregate) : null;
   }
 
-  add(answers: readonly QueryAnswer[], shown: Stage["shown"]): void {
+  /** With the hit that the page has no room for. */
+  get hitCount(): number {
+    return this.hits.length + Number(this.before !== null);
+  }
+
+  /** Throws TOO_LARGE. */
+  add(answers: readonly QueryAnswer[], shown: MappedScan["shown"]): void {
+    const { scope, wanted } = this.request;
     const filled = this.hits.length > 0 ? [this.hits] : [];
-    for (const { hits, matchCount, groups = [], totals } of answers) {
+    for (const { hits, matchCount, totals } of answers) {
       if (hits.length > 0) filled.push(shown ? hits.map((hit) => ({ ...hit, position: shown(hit.position) })) : hits);
       this.matchCount += matchCount;
-      for (const [value, count] of groups) this.#groups!.add(value, count);
       this.#totals?.add(totals!);
     }
-    const all = merged(filled, this.#isReverse);
-    const count = fittingCount(all, this.request);
+    if (wanted.kind === "totals") return;
+    const all = merged(filled, scope.isReverse);
+    const count = fittingCount(all, wanted);
     this.hits = count === all.length ? all : all.slice(0, count);
     this.before = all[count]?.position ?? this.before;
     this.#roundCount += 1;
@@ -52,26 +96,21 @@ export class Gathered {
 
   /** Throws TOO_LARGE. */
   page(covered: readonly Covered[]): Page {
-    const { hits, matchCount } = this;
-    const { limit, wholeBytesMax } = this.request;
-    if (wholeBytesMax !== undefined && this.before !== null && hits.length < limit)
+    const { matchCount } = this;
+    const { after, wanted } = this.request;
+    const hasMore = this.before !== null;
+    const { length } = this.hits;
+    if (wanted.kind === "page" && wanted.wholeBytesMax !== null && hasMore && length < wanted.limit)
       throw new EnvelopeError(
         "TOO_LARGE",
-        `a page with an offset must be whole, but only ${hits.length} of its ${limit} entries fit into ${wholeBytesMax} bytes; use a limit of at most ${hits.length}, keysOnly, or cursors`,
+        `a page with an offset must be whole, but only ${length} of its ${wanted.limit} entries fit into ${wanted.wholeBytesMax} bytes; use a limit of at most ${length}, keysOnly, or cursors`,
       );
-    const page = { hits: this.#roundCount > 1 ? distinct(hits) : hits, hasMore: this.before !== null };
-    return {
-      ...page,
-      after: this.request.after,
-      covered,
-      matchCount,
-      groups: this.#groups?.list(),
-      totals: this.#totals,
-    };
+    const hits = this.#roundCount > 1 ? distinct(this.hits) : this.hits;
+    return { hits, hasMore, after, covered, matchCount, totals: this.#totals };
   }
 }
 
-/** Two walks of a list of fields may find the same hit. */
+/** Two scans of a list of fields may find the same hit. */
 function merged(filled: readonly (readonly Hit[])[], isReverse: boolean): readonly Hit[] {
   if (filled.length <= 1) return filled[0] ?? [];
   return sortHits(filled.flat(), isReverse).filter(
@@ -85,12 +124,12 @@ function distinct(hits: readonly Hit[]): readonly Hit[] {
   return last.size === hits.length ? hits : hits.filter((hit) => last.get(byteString(hit.key)) === hit);
 }
 
-function fittingCount(hits: readonly Hit[], { limit, wholeBytesMax = PAGE_BYTES_MAX }: PageRequest): number {
+function fittingCount(hits: readonly Hit[], { limit, wholeBytesMax }: WantedPage): number {
   let byteCount = PAGE_FRAMING_BYTES;
   const first = hits.findIndex(({ key, value, position }, at) => {
     byteCount += key.length + value.length + HIT_FRAMING_BYTES;
     const cursorBytes = 2 * position.length;
-    return at === limit || (at > 0 && byteCount + cursorBytes > wholeBytesMax);
+    return at === limit || (at > 0 && byteCount + cursorBytes > (wholeBytesMax ?? PAGE_BYTES_MAX));
   });
   return first < 0 ? hits.length : first;
 }

@@ -1,172 +1,128 @@
-/** Judges the documents that one step of a query meets, and gathers its hits, its count and its groups. Any thread. */
-import { noteAllocated } from "../../../core/bytes/allocation.ts";
-import { byteString, compareWithString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
-import { LentPage, PageBuffer } from "../../../core/bytes/page-buffer.ts";
-import { willCopy } from "../../../core/read-meter.ts";
-import { hitValue, queriedDocumentAt } from "../../../indexing/hash-document.ts";
+/**
+ * Tests the candidates that the scan of one step yields, and hands the matches to its sink.
+ *
+ * It also counts the step's *waste*, by which plans race (race.ts): the entries and values that were read for anything
+ * but a match that the result has room for. Any thread.
+ */
+import { byteString, compareWithString } from "../../../core/bytes/bytes.ts";
+import { queriedDocumentAt } from "../../../indexing/hash-document.ts";
 import type { Document } from "../../../indexing/json-document.ts";
-import type { Hit, OrderField, Plan, QueryStep } from "../../../indexing/query-types.ts";
+import type { OrderField, PostingScan, QueryStep, Scan } from "../../../indexing/query-types.ts";
 import { Budget, detached, type Rows, type Version } from "../../../indexing/rows.ts";
-import { comesBefore, conditionCount, sortedBy, takesHighest, type Test, testOf } from "../language/filter.ts";
-import { Groups } from "../totals/groups.ts";
-import { Totals } from "../totals/totals.ts";
+import {
+  comesBefore,
+  conditionCount,
+  hasSearch,
+  sortedBy,
+  type Test,
+  takesHighest,
+  testOf,
+} from "../language/filter.ts";
 import { isSameField } from "../language/where.ts";
+import { type KeySlice, type StepSink, sinkFor } from "./sinks.ts";
 
-/** A step ends when its hits have so many bytes. */
-const HIT_BYTES_MAX = 512 * 1024;
 /** Testing so many conditions costs about as much as parsing a document. */
 const CONDITIONS_PER_PARSE = 8;
-/** One for the thread. */
-const PAGE = new PageBuffer();
+/** The work for a candidate: its entry and its value. */
+export const CANDIDATE_WORK = 2;
+/** Splitting so many bytes into words costs as much as the look-up of a value. */
+const SEARCHED_BYTES_PER_LOOK_UP = 64;
 
-/** A key in some memory. In the order of a walk, its position begins at `positionStart` and ends with the key. */
-export class PlacedKey {
-  bytes: Uint8Array = EMPTY_BYTES;
-  positionStart = 0;
-  start = 0;
-  end = 0;
-
-  set(bytes: Uint8Array, positionStart: number, start: number, end: number): this {
-    this.bytes = bytes;
-    this.positionStart = positionStart;
-    this.start = start;
-    this.end = end;
-    return this;
-  }
-}
-
-/** When there are enough hits, it uses up the step's budget. */
-export class StepHits {
+export class StepMatches {
   readonly budget: Budget;
-  readonly groups: Groups | null;
-  readonly totals: Totals | null;
-  /** The step counts all its matches, and returns none. */
-  readonly onlyCounts: boolean;
+  readonly sink: StepSink;
+  /** The hits that the sink wants; infinite for totals. */
+  readonly limit: number;
+  /** The step counts all its matches, so it needs no position. */
+  readonly isTotal: boolean;
   matchCount = 0;
   /** The values that the step has read. */
   examinedCount = 0;
-  readonly #step: QueryStep;
-  readonly #plan: Plan;
+  wastedCount = 0;
   readonly #rows: Rows;
+  readonly #step: QueryStep;
+  readonly #scan: Exclude<Scan, PostingScan>;
+  readonly #roomCount: number;
   readonly #weight: number;
+  readonly #workPerByte: number;
   /** Whether the order of a count leaves out only documents that are in no group anyway. */
   readonly #isSortedByGroup: boolean;
-  /** The hits in the order of the walk go into the page. Those that have to be sorted go into the list. */
-  readonly #page = PAGE.clear();
-  readonly #lent = new LentPage(this.#page);
-  readonly #unsorted: Hit[] = [];
   /** Most pages test no document, so the filter is compiled at its first use. */
   #test: Test | null = null;
-  #byteCount = 0;
+  /** The work for the last candidate. It is waste until the candidate is taken. */
+  #work = 0;
 
-  constructor(rows: Rows, step: QueryStep) {
-    const { plan, limit, after, before } = step;
+  constructor(rows: Rows, step: QueryStep, scan: Exclude<Scan, PostingScan>) {
+    const { sink, after, before } = step;
     this.#rows = rows;
     this.#step = step;
-    this.#plan = plan;
+    this.#scan = scan;
     this.budget = new Budget(step.visitsMax);
-    this.groups = plan.grouping ? new Groups() : null;
-    this.totals = step.aggregate ? new Totals(step.aggregate) : null;
-    this.onlyCounts = limit === 0 && after === null && before === null;
-    this.#weight = 1 + conditionCount(plan.filter) / CONDITIONS_PER_PARSE;
+    this.sink = sinkFor(rows, step, scan.sorted !== null, this.budget);
+    this.limit = sink.kind === "page" ? sink.limit : Number.POSITIVE_INFINITY;
+    this.#roomCount = sink.kind === "page" ? sink.roomCount : Number.POSITIVE_INFINITY;
+    this.isTotal = sink.kind === "totals" && after === null && before === null;
+    this.#weight = 1 + conditionCount(scan.filter) / CONDITIONS_PER_PARSE;
+    this.#workPerByte = hasSearch(scan.filter) ? 1 / SEARCHED_BYTES_PER_LOOK_UP : 0;
+    const by = sink.kind === "totals" && sink.aggregate.function === "count" ? sink.aggregate.by : null;
     const isGrouped = ({ field, exceptTag }: OrderField): boolean =>
-      exceptTag === undefined && field.type === plan.grouping?.field.type && isSameField(field, plan.grouping.field);
-    this.#isSortedByGroup = this.onlyCounts && plan.sorted?.every(isGrouped) === true;
+      exceptTag === undefined && field.type === by?.type && isSameField(field, by);
+    this.#isSortedByGroup = this.isTotal && scan.sorted?.every(isGrouped) === true;
   }
 
-  get hitCount(): number {
-    return this.#page.count + this.#unsorted.length;
+  /** The waste that is left to the step. */
+  get wasteLeft(): number {
+    return this.#step.wasteMax - this.wastedCount;
   }
 
-  /** The hits in the order of the result. A page is valid until the next step on this thread. */
-  result(): LentPage | readonly Hit[] {
-    const { sorted, isReverse } = this.#plan;
-    return sorted === null ? this.#lent : sortHits(this.#unsorted, isReverse).slice(0, this.#step.limit);
+  /** Whether the step ends after the last candidate. */
+  get isSpent(): boolean {
+    return this.budget.left <= 0 || this.wasteLeft <= 0;
   }
 
-  /** Drops the sorted hits beyond the limit, and returns the position that a further hit must come before. */
-  trim(): string | null {
-    const { limit, before } = this.#step;
-    const hits = this.#unsorted;
-    if (limit === 0 || hits.length < limit) return before;
-    sortHits(hits, this.#plan.isReverse).length = limit;
-    return hits[limit - 1]!.position;
-  }
-
-  /** Charges the budget for a value. The result stays valid while the pages of a hash are looked up. */
+  /** Charges the budget for a candidate's value. The result stays valid while the pages of a hash are looked up. */
   read(version: Version): Version {
     this.examinedCount += 1;
     this.budget.read(version, this.#weight);
-    return this.#plan.hashFields === undefined ? version : detached(version);
+    this.#work = CANDIDATE_WORK + this.#workPerByte * (version.end - version.start);
+    this.wastedCount += this.#work;
+    return this.#step.scope.hashFields === null ? version : detached(version);
   }
 
   /** It is valid until the next one is made. */
   documentOf(version: Version): Document | null {
-    return queriedDocumentAt(this.#rows, this.#plan.hashFields !== undefined, version, this.budget);
+    return queriedDocumentAt(this.#rows, this.#step.scope.hashFields !== null, version, this.budget);
   }
 
   matches(document: Document): boolean {
-    this.#test ??= testOf(this.#plan.filter);
+    this.#test ??= testOf(this.#scan.filter);
     return this.#test(document);
   }
 
-  /** Takes a document that matches, unless the order leaves it out. `placed` goes before the values of that order. */
-  addMatch(document: Document, key: PlacedKey, version: Version, placed = ""): void {
-    const { sorted, grouping } = this.#plan;
-    const values = sorted === null || this.#isSortedByGroup ? "" : sortedBy(sorted, takesHighest(this.#plan), document);
-    if (values === null) return;
-    this.groups?.addDocument(document, grouping!.field);
-    this.totals?.addDocument(document);
-    this.add(placed + values, key, version);
+  /** Takes a document that matches, unless the order leaves it out. `start` goes before the values of that order. */
+  addDocument(document: Document, key: KeySlice, version: Version, start = ""): void {
+    const { sorted } = this.#scan;
+    const isUnsorted = sorted === null || this.#isSortedByGroup;
+    const values = isUnsorted ? "" : sortedBy(sorted, takesHighest(this.#step.scope), document);
+    if (values !== null && this.add(start + values, key, version)) this.sink.totals?.addDocument(document);
   }
 
-  /** `values` are those by which the hit is sorted. In the order of the walk, they are not needed. */
-  add(values: string, key: PlacedKey, version: Version): void {
-    if (this.onlyCounts) this.matchCount += 1;
-    else if (this.#plan.sorted === null) this.#addInOrder(key, version);
-    else this.#addUnsorted(values + byteString(key.bytes, key.start, key.end), key, version);
+  /** Takes a match by the values by which it is sorted, if any. Returns whether it lies between the step's bounds. */
+  add(values: string, key: KeySlice, version: Version): boolean {
+    const { after, before } = this.#step;
+    const position =
+      this.#scan.sorted === null || this.isTotal ? "" : values + byteString(key.bytes, key.start, key.end);
+    if (after !== null && this.#compare(position, key, after) <= 0) return false;
+    if (before !== null && this.#compare(position, key, before) >= 0) return false;
+    if (++this.matchCount <= this.#roomCount) this.wastedCount -= this.#work;
+    this.sink.add(position, key, version);
+    return true;
   }
 
-  #addInOrder({ bytes, positionStart, start, end }: PlacedKey, version: Version): void {
-    const { after, before, limit } = this.#step;
-    const direction = this.#plan.isReverse ? -1 : 1;
-    if (after !== null && direction * compareWithString(bytes, positionStart, end, after) <= 0) return;
-    if (before !== null && direction * compareWithString(bytes, positionStart, end, before) >= 0) return;
-    this.matchCount += 1;
-    if (limit === 0) return;
-    const value = this.#reserve(end - start, version);
-    this.#page.addPosition(bytes, positionStart, start, end);
-    this.#page.addValue(value.bytes, value.start, value.end, version.expiryMs);
-    if (this.#page.count === limit) this.budget.left = 0;
+  /** Negative if the match comes before the bound. */
+  #compare(position: string, { bytes, positionStart, end }: KeySlice, bound: string): number {
+    const { isReverse } = this.#step.scope;
+    if (this.#scan.sorted === null) return (isReverse ? -1 : 1) * compareWithString(bytes, positionStart, end, bound);
+    return position === bound ? 0 : comesBefore(position, bound, isReverse) ? -1 : 1;
   }
-
-  #addUnsorted(position: string, { bytes, start, end }: PlacedKey, version: Version): void {
-    const { after, before, limit } = this.#step;
-    const { isReverse } = this.#plan;
-    if (after !== null && !comesBefore(after, position, isReverse)) return;
-    if (before !== null && !comesBefore(position, before, isReverse)) return;
-    this.matchCount += 1;
-    if (limit === 0) return;
-    const stored = this.#reserve(end - start, version);
-    noteAllocated(stored.end - stored.start);
-    const value = stored.bytes.slice(stored.start, stored.end);
-    this.#unsorted.push({ position, key: bytes.slice(start, end), value, expiryMs: version.expiryMs });
-  }
-
-  /** Counts the bytes of a hit, and returns the place of its value. Throws BeyondReservation. */
-  #reserve(keyBytes: number, version: Version): Pick<Version, "bytes" | "start" | "end"> {
-    const { hashFields } = this.#plan;
-    const { keysOnly } = this.#step;
-    const made = keysOnly ? EMPTY_BYTES : hashFields && hitValue(this.#rows, version, hashFields);
-    const value = made === undefined ? version : { bytes: made, start: 0, end: made.length };
-    const byteCount = keyBytes + value.end - value.start;
-    willCopy(byteCount, HIT_BYTES_MAX);
-    this.#byteCount += byteCount;
-    if (this.#byteCount > HIT_BYTES_MAX) this.budget.left = 0;
-    return value;
-  }
-}
-
-export function sortHits(hits: Hit[], isReverse: boolean): Hit[] {
-  return hits.sort((a, b) => (comesBefore(a.position, b.position, isReverse) ? -1 : 1));
 }

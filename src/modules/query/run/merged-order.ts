@@ -1,5 +1,5 @@
 /**
- * Divides a range of a merged plan into *pieces* that follow each other in the order of the query. Any thread.
+ * Divides a range of a merge into *pieces* that follow each other in the order of the query. Any thread.
  *
  * The first fields of the order follow each other in the entries. But a field may run against the others, and MISSING
  * is the lowest value in an entry, although it comes last. So a piece has fixed values for the first few of these
@@ -8,14 +8,14 @@
  *   entries   1 –   1 x   1 y │ 2 x   3 x   3 y │ 4 x   4 y
  *   pieces    a = 1, b down: 1 y, 1 x │ a = 1, no b: 1 – │ a up: 2 x, 3 x, 3 y, 4 x, 4 y
  *
- * The walk (entry-walk.ts) reads a piece with short runs as a whole and sorts its hits. It splits a piece at a long
+ * The walk (merge-scan.ts) reads a piece with short runs as a whole and sorts its hits. It splits a piece at a long
  * run.
  */
 import { assert } from "../../../core/assert.ts";
-import type { OrderField, Plan } from "../../../indexing/query-types.ts";
+import type { MergeScan, OrderField, Scope } from "../../../indexing/query-types.ts";
 import { type Range, rangeOfPrefix, restOf, unionOfRanges } from "../../../indexing/rows.ts";
 import { ABOVE_ALL, CUT_BYTES, endOf, endOfValue, MISSING } from "../../../indexing/value-format.ts";
-import { placed } from "../language/filter.ts";
+import { sortKeyOf } from "../language/filter.ts";
 
 /** Begins the `from` of a step that has ended in a piece whose entries are not in order. No entry begins with it. */
 const UNORDERED = "\xff";
@@ -35,22 +35,24 @@ interface Bound {
 }
 
 export class MergedOrder {
-  readonly #plan: Plan;
+  readonly #scan: MergeScan;
+  readonly #scope: Scope;
   /** The fields of the order that the entries have. */
   readonly #fields: readonly OrderField[];
   /** Whether the entries hold positions as they are. */
   readonly #isPlain: boolean;
 
-  constructor(plan: Plan) {
-    this.#plan = plan;
-    this.#fields = plan.sorted!.slice(0, plan.merge!.fieldCount ?? 1);
+  constructor(scan: MergeScan, scope: Scope) {
+    this.#scan = scan;
+    this.#scope = scope;
+    this.#fields = scan.sorted.slice(0, scan.fieldCount);
     this.#isPlain = this.#fields.every(({ isOpposed, absent }, at) => at === 0 && !isOpposed && absent === null);
   }
 
   /** The pieces of a range between two positions, which are left out. */
   between(at: number, after: string | null, before: string | null): readonly Piece[] {
-    const { low, high } = this.#plan.ranges[at]!;
-    const start = low.slice(0, this.#plan.merge!.starts[at]);
+    const { low, high } = this.#scan.ranges[at]!;
+    const start = low.slice(0, this.#scan.starts[at]);
     const whole =
       this.#fields[0]!.absent === null
         ? [{ low, high, start, values: [] }]
@@ -64,11 +66,11 @@ export class MergedOrder {
 
   /** The entries on which the hits depend that follow `after`, up to and including `before`. */
   covering(after: string | null, before: string | null): readonly Range[] {
-    const pieces = this.#plan.ranges.flatMap((_, at) => this.between(at, after, before));
-    if (before === null || !this.#plan.merge!.isLastField) return unionOfRanges(pieces);
+    const pieces = this.#scan.ranges.flatMap((_, at) => this.between(at, after, before));
+    if (before === null || !this.#scan.isLastField) return unionOfRanges(pieces);
     const { values, rest } = this.#boundAt(before);
-    const lasts = this.#plan.ranges.map(({ low }, at) => {
-      const entry = low.slice(0, this.#plan.merge!.starts[at]) + values.join("") + (rest ?? "");
+    const lasts = this.#scan.ranges.map(({ low }, at) => {
+      const entry = low.slice(0, this.#scan.starts[at]) + values.join("") + (rest ?? "");
       return { low: entry, high: `${entry}\x00` };
     });
     return unionOfRanges([...pieces, ...lasts]);
@@ -76,8 +78,7 @@ export class MergedOrder {
 
   /** Whether the piece is walked from its high end. */
   isDescending({ values }: Piece): boolean {
-    const { isReverse, merge } = this.#plan;
-    if (values.length === this.#fields.length && merge!.isLastField) return isReverse;
+    if (values.length === this.#fields.length && this.#scan.isLastField) return this.#scope.isReverse;
     return this.#isDescending(Math.min(values.length, this.#fields.length - 1));
   }
 
@@ -85,7 +86,7 @@ export class MergedOrder {
   isOrdered(piece: Piece): boolean {
     const leftCount = this.#fields.length - piece.values.length;
     if (leftCount !== 1) return leftCount === 0;
-    return !this.#plan.merge!.isLastField || this.isDescending(piece) === this.#plan.isReverse;
+    return !this.#scan.isLastField || this.isDescending(piece) === this.#scope.isReverse;
   }
 
   /** Splits a piece into the runs before that of an entry, and the pieces from that run on. */
@@ -109,7 +110,7 @@ export class MergedOrder {
     const entry = isOrdered ? from : from.slice(2);
     if (!this.between(at, null, null).some(({ low, high }) => low <= entry && entry < high)) return null;
     const values: string[] = [];
-    let offset = this.#plan.merge!.starts[at]!;
+    let offset = this.#scan.starts[at]!;
     for (const count = isOrdered ? this.#fields.length : from.charCodeAt(1); values.length < count; ) {
       values.push(entry.slice(offset, endOfValue(entry, offset)));
       offset += values.at(-1)!.length;
@@ -118,7 +119,7 @@ export class MergedOrder {
   }
 
   /** The values of a position, from those of an entry that has all fields; null if the order leaves the entry out. */
-  placed(values: string): string | null {
+  sortKeysOf(values: string): string | null {
     if (this.#isPlain) return values;
     let result = "";
     let offset = 0;
@@ -126,13 +127,13 @@ export class MergedOrder {
       const value = values.slice(offset, endOfValue(values, offset));
       offset += value.length;
       if (value === MISSING && field.absent === null) return null;
-      result += placed(field, value === MISSING ? field.absent! : value);
+      result += sortKeyOf(field, value === MISSING ? field.absent! : value);
     }
     return result;
   }
 
   #isDescending(depth: number): boolean {
-    return this.#plan.isReverse !== (this.#fields[depth]!.isOpposed === true);
+    return this.#scope.isReverse !== (this.#fields[depth]!.isOpposed === true);
   }
 
   /** A cursor comes from a client, so its position may be any bytes. */
@@ -140,7 +141,7 @@ export class MergedOrder {
     const values: string[] = [];
     let rest = position;
     for (const field of this.#fields) {
-      const plain = placed(field, rest.slice(0, CUT_BYTES));
+      const plain = sortKeyOf(field, rest.slice(0, CUT_BYTES));
       const end = endOfValue(plain, 0);
       // A part of a value would start a piece in the middle of the entries' values.
       if (end > plain.length) return { values, rest: null };
@@ -148,7 +149,7 @@ export class MergedOrder {
       values.push(value === ABOVE_ALL ? MISSING : value);
       rest = rest.slice(value.length);
     }
-    return { values, rest: this.#plan.merge!.isLastField ? rest : null };
+    return { values, rest: this.#scan.isLastField ? rest : null };
   }
 
   /** The pieces of the run with these values, as far as it lies within a range. */
@@ -157,12 +158,12 @@ export class MergedOrder {
     if (field === undefined) return clipped({ ...rangeOfPrefix(start), start, values }, within);
     const present = clipped({ low: start + endOf(MISSING), high: start + ABOVE_ALL, start, values }, within);
     const missing = field.absent === null ? [] : this.#run(start + MISSING, [...values, MISSING], within);
-    return this.#plan.isBackward ? [...missing, ...present] : [...present, ...missing];
+    return this.#scope.isBackward ? [...missing, ...present] : [...present, ...missing];
   }
 
   #split(piece: Piece, value: string): readonly [earlier: Piece[], run: Piece[], later: Piece[]] {
     assert(piece.values.length < this.#fields.length, "a piece is split only by a field of the order");
-    if (value === MISSING) return this.#plan.isBackward ? [[], [], [piece]] : [[piece], [], []];
+    if (value === MISSING) return this.#scope.isBackward ? [[], [], [piece]] : [[piece], [], []];
     const { low, high } = rangeOfPrefix(piece.start + value);
     const lower = clipped(piece, { low: piece.low, high: low });
     const upper = clipped(piece, { low: high, high: piece.high });
@@ -190,7 +191,7 @@ export class MergedOrder {
   }
 
   #comesBefore(depth: number, value: string, other: string): boolean {
-    if (value === MISSING || other === MISSING) return (value === MISSING) === (this.#plan.isBackward === true);
+    if (value === MISSING || other === MISSING) return (value === MISSING) === this.#scope.isBackward;
     return value > other === this.#isDescending(depth);
   }
 }

@@ -1,56 +1,125 @@
-/** One bounded step of a query in one shard. It walks entries or keys, and returns the matches. Any thread. */
+/** One bounded step of a query in one shard: its scan yields candidates, and its sink takes the matches. Any thread. */
+import { assert, unreachable } from "../../../core/assert.ts";
 import { byteString, bytesOfString } from "../../../core/bytes/bytes.ts";
-import { CLOSE_BRACE, JSON_DEPTH_MAX, OPEN_BRACE } from "../../../core/bytes/json-text.ts";
 import { LentPage, type PageBuffer } from "../../../core/bytes/page-buffer.ts";
 import { HAS_STALE, HAS_WIDE } from "../../../indexing/entry-format.ts";
 import type { QueriedRows } from "../../../indexing/key-batch.ts";
-import type { Hit, Plan, QueryAnswer, QueryStep, StepAnswer } from "../../../indexing/query-types.ts";
-import { type Range, type Version, walkStep } from "../../../indexing/rows.ts";
-import { type Belief, EntryWalk } from "./entry-walk.ts";
-import { listEntries, readCandidates } from "./candidate-scan.ts";
-import { PlacedKey, StepHits } from "./matches.ts";
-import { tailEntries } from "../plan/nulls-last.ts";
+import type {
+  Hit,
+  MergeScan,
+  PostingScan,
+  QueryAnswer,
+  QueryStep,
+  RangeScan,
+  Scan,
+  ShardStep,
+  StepAnswer,
+} from "../../../indexing/query-types.ts";
+import type { Range } from "../../../indexing/rows.ts";
+import { scanPostings } from "../text/posting-lists.ts";
+import { scanCandidates } from "./candidate-scan.ts";
+import { EntryWalk, provesMatch } from "./entry-walk.ts";
+import { scanKeys } from "./key-scan.ts";
+import { StepMatches } from "./matches.ts";
+import { scanMerged } from "./merge-scan.ts";
 
-/** A longer value may be nested too deeply for a query. */
-const UNCHECKED_BYTES_MAX = 2 * JSON_DEPTH_MAX;
+/** The steps of a thread share their buffers. */
+let isStepping = false;
 
-/** `marksStale` is that of the plan's index. Throws CORRUPTION and TOO_LARGE. */
+/** `marksStale` is that of the scanned index. Throws CORRUPTION and TOO_LARGE. */
 export function queryStep(rows: QueriedRows, step: QueryStep, marksStale: boolean): StepAnswer {
-  const { head, strays, laterStrays, tail } = step.plan;
-  const { listing, candidates } = step;
-  const isFirst = head !== "" && step.from === null && candidates === undefined;
-  if (listing !== undefined) {
-    const isReliable = marksStale && step.past === undefined && !hasMark(rows, head + HAS_STALE);
-    const hasWide = isFirst && hasMark(rows, head + HAS_WIDE);
-    return { hits: [], ...listEntries(rows, step, listing), isReliable, hasWide };
+  assert(!isStepping, "no step begins within another step of its thread");
+  isStepping = true;
+  try {
+    return answerOf(rows, step, marksStale);
+  } finally {
+    isStepping = false;
   }
-  const found = new StepHits(rows, step);
-  const entries =
-    head === "" || candidates ? null : new EntryWalk(rows, step, found, beliefOf(rows, step, found, marksStale));
-  const reached = entries === null ? readValues(rows, step, found) : entries.run(startOf(step));
+}
+
+function answerOf(rows: QueriedRows, step: QueryStep, marksStale: boolean): StepAnswer {
+  const { scan, nulls } = step;
+  const beginsWalk = step.from === null && scan.kind !== "keys" && scan.kind !== "candidates";
+  const hasWide = beginsWalk && hasMark(rows, scan.head + HAS_WIDE);
+  if (scan.kind === "postings") {
+    const isReliable = marksStale && step.past === undefined && !hasMark(rows, scan.head + HAS_STALE);
+    return { hits: [], ...scanPostings(rows, step, scan), examinedCount: 0, hasWide, hasMistyped: false, isReliable };
+  }
+  const found = new StepMatches(rows, step, scan);
+  const reached = runScan(rows, step, scan, found, marksStale);
   const answer = {
-    hits: found.result(),
+    hits: found.sink.hits(),
     matchCount: found.matchCount,
     examinedCount: found.examinedCount,
+    wastedCount: Math.ceil(found.wastedCount),
     reached,
-    prefersLists: reached !== null && entries?.prefersLists === true,
-    hasWide: isFirst && hasMark(rows, head + HAS_WIDE),
-    hasStrays:
-      isFirst && ((!!strays && hasEntries(rows, strays.range)) || !!laterStrays?.some((one) => hasEntries(rows, one))),
-    needsTail: reached === null && !!tail && mayHaveTail(rows, step.plan),
+    hasWide,
+    hasMistyped: beginsWalk && scan.mistyped.some(({ range }) => hasEntries(rows, range)),
+    hasNulls: reached === null && nulls !== undefined && hasEntries(rows, nulls),
   };
-  if (found.totals !== null) return { ...answer, totals: found.totals.pack() };
-  return found.groups === null ? answer : { ...answer, groups: found.groups.list() };
+  return found.sink.totals === null ? answer : { ...answer, totals: found.sink.totals.pack() };
+}
+
+/** Returns the `from` of the next step, or null at the end. */
+function runScan(
+  rows: QueriedRows,
+  step: QueryStep,
+  scan: Exclude<Scan, PostingScan>,
+  found: StepMatches,
+  marksStale: boolean,
+): string | null {
+  switch (scan.kind) {
+    case "keys":
+      return scanKeys(rows, step, scan, found, startOf(step));
+    case "ranges":
+    case "merge": {
+      const entries = new EntryWalk(rows, step, scan, found, isIndexOnly(rows, step, scan, found, marksStale));
+      if (scan.kind === "merge") return scanMerged(rows, step, scan, entries, found);
+      const { ranges } = scan;
+      const { isReverse } = step.scope;
+      return entries.walk({ ranges, isReverse, from: startOf(step), entriesMax: Infinity, valuesOf: null });
+    }
+    case "candidates":
+      return scanCandidates(rows, scan, found);
+    default:
+      return unreachable(scan);
+  }
 }
 
 /** The key after which the walk of a step begins; null at the start of its ranges. */
-export function startOf({ plan, from, after }: Omit<QueryStep, "visitsMax">): string | null {
-  return from ?? (plan.sorted === null && after !== null ? plan.head + after : null);
+export function startOf({ scan, from, after }: ShardStep["step"]): string | null {
+  return from ?? (scan.kind !== "postings" && scan.sorted === null && after !== null ? scan.head + after : null);
+}
+
+/**
+ * Whether a count may take entries for their documents. An index that does not mark its stale entries may have some,
+ * and only `countBy` trusts it nevertheless. A field of a hash may expire before its entry. A transaction trusts no
+ * entry, because its own writes hide only values.
+ */
+function isIndexOnly(
+  rows: QueriedRows,
+  { scope, sink, past }: QueryStep,
+  scan: RangeScan | MergeScan,
+  found: StepMatches,
+  marksStale: boolean,
+): boolean {
+  if (!found.isTotal || sink.kind !== "totals" || sink.aggregate.function !== "count") return false;
+  if (scope.hashFields !== null || past !== undefined) return false;
+  const isEnough = sink.aggregate.by === null ? marksStale && provesMatch(scan, found) : scan.groupAt >= 0;
+  return isEnough && !(marksStale && hasMark(rows, scan.head + HAS_STALE));
+}
+
+function hasMark(rows: QueriedRows, key: string): boolean {
+  return rows.get("entries", bytesOfString(key), 0) !== null;
+}
+
+function hasEntries(rows: QueriedRows, range: Range): boolean {
+  return !rows.walk("entries", range, false, () => false);
 }
 
 /** The same answer with hits that stay valid, to be merged with others or sent to another thread. */
 export function keptAnswer(answer: StepAnswer): QueryAnswer {
-  const { hits, needsTail: _, ...rest } = answer;
+  const { hits, hasNulls: _, ...rest } = answer;
   return { ...rest, hits: hits instanceof LentPage ? hitsIn(hits.buffer) : hits };
 }
 
@@ -62,52 +131,4 @@ function hitsIn(page: PageBuffer): Hit[] {
   });
   page.clear();
   return hits;
-}
-
-/**
- * An index that does not mark its stale entries may have some. Only `countBy` believes it nevertheless. A field of a
- * hash may expire before its entry. A transaction believes no entry, because its own writes hide only values.
- */
-function beliefOf(rows: QueriedRows, { plan, past }: QueryStep, found: StepHits, marksStale: boolean): Belief {
-  if (!found.onlyCounts || found.totals !== null || plan.hashFields !== undefined || past !== undefined) return "none";
-  if (!marksStale) return "groups";
-  return hasMark(rows, plan.head + HAS_STALE) ? "none" : "all";
-}
-
-function hasMark(rows: QueriedRows, key: string): boolean {
-  return rows.get("entries", bytesOfString(key), 0) !== null;
-}
-
-function hasEntries(rows: QueriedRows, range: Range): boolean {
-  return !rows.walk("entries", range, false, () => false);
-}
-
-function mayHaveTail(rows: QueriedRows, plan: Plan): boolean {
-  const entries = tailEntries(plan);
-  return entries === null || hasEntries(rows, entries);
-}
-
-function readValues(rows: QueriedRows, step: QueryStep, found: StepHits): string | null {
-  return step.candidates ? readCandidates(rows, step, found, step.candidates) : walkKeys(rows, step, found);
-}
-
-function walkKeys(rows: QueriedRows, step: QueryStep, found: StepHits): string | null {
-  const { ranges, isReverse } = step.plan;
-  const isUnchecked = step.isUnchecked === true;
-  const key = new PlacedKey();
-  return walkStep(rows, { space: "values", ranges, isReverse, from: startOf(step) }, found.budget, (row) => {
-    const version = found.read(row);
-    key.set(row.keyMemory, row.keyStart, row.keyStart, row.keyEnd);
-    if (isUnchecked && looksLikeJson(version)) return found.add("", key, version);
-    const document = found.documentOf(version);
-    if (document !== null && found.matches(document)) found.addMatch(document, key, version);
-  });
-}
-
-/** Whether a value is likely an object, and so short that JSON.parse accepts it only if a query does. */
-function looksLikeJson({ bytes, start, end }: Version): boolean {
-  const byteCount = end - start;
-  return (
-    byteCount >= 2 && byteCount <= UNCHECKED_BYTES_MAX && bytes[start] === OPEN_BRACE && bytes[end - 1] === CLOSE_BRACE
-  );
 }

@@ -1,28 +1,57 @@
 /**
- * Drives a query to its end, on a thread that has to wait for the shards. It continues from the steps that
- * first-steps.ts has taken.
+ * Runs a query to its end. Its first plan races with its competitors (plan/competitors.ts), and one rule decides who
+ * goes next: the plan that has wasted least (matches.ts), until it is somewhat beyond the next one. So a plan that
+ * wastes nothing runs alone, and four plans together read at most five times as much as the best of them would, plus
+ * 500.
  *
- * The best plan and its rival take one round of steps in turn. If some shard cannot use their indexes, the other plans
- * follow one after the other.
- *
- * The late rivals of a plan join when its first step has not filled the page. They can save only the values that this
- * plan reads and rejects, so together they may read as many, and one more round each. Any thread.
+ * The race does no I/O. It yields rounds of steps, which first-steps.ts takes on the thread of the shards, and
+ * ports/queries.ts from a node. Any thread.
  */
+import { assert } from "../../../core/assert.ts";
+import { bytesOfString } from "../../../core/bytes/bytes.ts";
+import { murmur3 } from "../../../core/bytes/murmur3.ts";
 import { EnvelopeError, type ErrorCode } from "../../../core/errors.ts";
-import { catching, type Waiting } from "../../../core/waiting.ts";
 import type { IndexDefinition } from "../../../indexing/definition.ts";
-import type { Progress, Unready } from "../../../indexing/index-reads.ts";
-import type { QueryAnswer } from "../../../indexing/query-types.ts";
-import { type Answered, firstVisitsMax, PlanRun } from "./plan-run.ts";
-import { type IndexPlan, type Query, RACE_VISITS_FIRST } from "../plan/planner.ts";
+import { isUnready, type Unready } from "../../../indexing/index-reads.ts";
+import type { QueryAnswer, Rounds, ShardStep } from "../../../indexing/query-types.ts";
+import { type Cursors, cursorsOf } from "../language/cursors.ts";
+import type { Query } from "../language/query.ts";
+import type { PlannedQuery } from "../plan/planner.ts";
+import { type Plan, signatureOfSource } from "../plan/sources.ts";
+import type { Page } from "./gathered.ts";
+import { runSource } from "./source-run.ts";
 
-/** A late rival may meet a value or a file that the best plan never reads. Such an error ends only the rival. */
+/** The waste of the first plan before any other begins. Most pages are full by then. */
+const HEAD_START = 192;
+/** A plan runs until it is beyond the next one by so much, or by this share of that one's waste. */
+const [LEAD_MIN, LEAD_SHARE] = [64, 1 / 4];
+/** The `wasteMax` of a plan that runs alone. */
+const ANY_WASTE = 2 ** 30;
+/** A competitor may meet a value or a file that the first plan never reads. Such an error ends only the competitor. */
 const ERRORS_OF_PLAN: readonly ErrorCode[] = ["TOO_LARGE", "CORRUPTION"];
 
-export interface AskedShards {
-  readonly shards: readonly number[];
-  /** Answers the steps of the run in their order. Each of the query's `runs` keeps a page and its lists. */
-  read(run: PlanRun, visitsMax: number, runs: readonly PlanRun[]): Waiting<readonly (QueryAnswer | Unready)[]>;
+export interface Round {
+  readonly plan: Plan;
+  readonly steps: readonly ShardStep[];
+  /** For each step. */
+  readonly wasteMax: number;
+  /** The plans that have begun. Each keeps a page, and together they keep so many bytes of posting lists. */
+  readonly runCount: number;
+  readonly listedBytes: number;
+}
+
+/** The answers to the steps of a round, or the error of one. */
+export type Reply = readonly (QueryAnswer | Unready)[] | EnvelopeError;
+
+export type Race = Generator<Round, Answered | Unusable, Reply>;
+
+export interface Answered extends Cursors {
+  /** Its hits are in the order of the query. */
+  readonly page: Page;
+  /** Null if the keys were scanned. */
+  readonly index: string | null;
+  /** The values that all plans have read. */
+  readonly examined: number;
 }
 
 /** The first index that a shard could not use. */
@@ -30,79 +59,99 @@ export interface Unusable extends Unready {
   readonly definition: IndexDefinition;
 }
 
-interface Racer {
-  readonly run: PlanRun;
-  /** The answers to the next rounds, if they are known already. */
-  readonly given: Progress["rounds"][number][];
-  /** Bounds the next step. */
-  visitsMax: number;
-  /** They end with this racer. Null until a step of it has ended in the middle of a walk. */
-  lateRivals: readonly Racer[] | null;
+interface Runner {
+  readonly plan: Plan;
+  readonly rounds: Rounds<Page>;
+  /** Its next steps, or its page; null until it has begun. */
+  next: IteratorResult<readonly ShardStep[], Page> | null;
+  wastedCount: number;
 }
 
-/** Gives the page of the plan that finishes first, unless no plan is usable. Throws like `read`. */
-export function racePlans(query: Query, asked: AskedShards, progress?: Progress): Waiting<Answered | Unusable> {
-  return new Race(query, asked).run(progress);
+/** What all plans of a query have read and keep. */
+interface Spent {
+  examined: number;
+  runCount: number;
+  listedBytes: number;
 }
 
-class Race {
-  readonly #query: Query;
-  readonly #asked: AskedShards;
-  /** Every run that has begun. Each may keep a page. */
-  readonly #runs: PlanRun[] = [];
+/** The `wasteMax` of the first round, for all its steps together. */
+export function firstWasteMax(hasCompetitors: boolean): number {
+  return hasCompetitors ? leadOver(HEAD_START) : ANY_WASTE;
+}
 
-  constructor(query: Query, asked: AskedShards) {
-    this.#query = query;
-    this.#asked = asked;
+/** Races with the same fingerprint ask for the same steps, as long as they get the same answers. */
+export function fingerprintOf({ query, plans, competitorsOf }: PlannedQuery): number {
+  const sources = [...plans, ...competitorsOf(plans[0]!)].map(({ source }) => source);
+  const bytes = bytesOfString(
+    JSON.stringify([query.scope, query.after, { ...query.wanted, wholeBytesMax: 0 }, sources]),
+  );
+  return murmur3(bytes, 0, bytes.length, 0) >>> 0;
+}
+
+/** Gives the page of the plan that finishes first, unless no plan is usable. Throws the errors of a query. */
+export function* race({ query, plans, competitorsOf }: PlannedQuery, shards: readonly number[]): Race {
+  const spent = { examined: 0, runCount: 0, listedBytes: 0 };
+  let unusable: Unusable | undefined;
+  for (const plan of plans) {
+    const outcome = yield* heat([plan, ...competitorsOf(plan)], query, shards, spent);
+    if (!isUnready(outcome)) return outcome;
+    unusable ??= outcome;
   }
+  assert(unusable !== undefined, "a query has a plan");
+  return unusable;
+}
 
-  *run(progress: Progress | undefined): Waiting<Answered | Unusable> {
-    const { plans, rival } = this.#query;
-    const taken = progress && plans.find(({ plan }) => plan.number === progress.plan.number);
-    const best = taken ?? plans[0]!;
-    const spare = plans.filter((one) => one !== rival && one !== best);
-    const racers = [taken ? this.#begin({ ...taken, plan: progress.plan }, progress.rounds) : this.#begin(best)];
-    if (rival !== undefined && rival !== best) racers.push(this.#begin(rival));
-    let unusable: Unusable | null = null;
-    for (let racer = racers.shift(); racer !== undefined; racer = racers.shift()) {
-      const { run } = racer;
-      const unready = run.isDone ? undefined : yield* this.#advance(racer);
-      const winner = run.isDone ? run : unready === undefined ? yield* this.#advanceLateRivals(racer) : null;
-      if (winner !== null) return winner.result(this.#runs.reduce((sum, one) => sum + one.examinedCount, 0));
-      if (unready === undefined) racers.push(racer);
-      else unusable ??= { ...unready, definition: run.planned.index! };
-      if (racers.length === 0 && spare.length > 0) racers.push(this.#begin(spare.shift()!));
+/** The race of one first plan. It ends early if a shard cannot use that plan's index. */
+function* heat(plans: readonly Plan[], query: Query, shards: readonly number[], spent: Spent): Race {
+  let runners = plans.map((plan, at): Runner => {
+    return { plan, rounds: runSource(plan.source, shards, query), next: null, wastedCount: at === 0 ? 0 : HEAD_START };
+  });
+  for (;;) {
+    const [runner, other] = runners.toSorted((a, b) => a.wastedCount - b.wastedCount) as [Runner, Runner?];
+    const { plan } = runner;
+    if (runner.next === null) spent.runCount += 1;
+    runner.next ??= runner.rounds.next([]);
+    if (!runner.next.done) {
+      const steps = runner.next.value;
+      const allowed = other === undefined ? ANY_WASTE : leadOver(other.wastedCount) - runner.wastedCount;
+      const { runCount, listedBytes } = spent;
+      const reply = yield { plan, steps, wasteMax: Math.ceil(allowed / steps.length), runCount, listedBytes };
+      const failure = reply instanceof EnvelopeError ? reply : take(runner, reply, spent);
+      const isFirst = plan === plans[0];
+      if (failure instanceof EnvelopeError) {
+        if (isFirst || !ERRORS_OF_PLAN.includes(failure.code)) throw failure;
+      } else if (failure !== undefined && isFirst) return { ...failure, definition: plan.index! };
+      if (failure !== undefined) runners = runners.filter((one) => one !== runner);
     }
-    return unusable!;
+    if (runner.next.done) return answered(runner.next.value, plan, query, spent);
   }
+}
 
-  #begin(planned: IndexPlan, rounds: Progress["rounds"] = [], visitsMax = firstVisitsMax(this.#query)): Racer {
-    const run = new PlanRun(planned, this.#asked.shards, this.#query);
-    this.#runs.push(run);
-    return { run, given: [...rounds], visitsMax, lateRivals: null };
+/** If a shard cannot use the index, it returns that answer, and the runner does not advance. */
+function take(runner: Runner, answers: readonly (QueryAnswer | Unready)[], spent: Spent): Unready | undefined {
+  assert(runner.next?.done === false && answers.length === runner.next.value.length, "each step has one answer");
+  for (const answer of answers) {
+    if (isUnready(answer)) continue;
+    runner.wastedCount += answer.wastedCount;
+    spent.examined += answer.examinedCount;
+    spent.listedBytes += answer.listed?.length ?? 0;
   }
+  const unready = answers.find(isUnready);
+  if (unready === undefined) runner.next = runner.rounds.next(answers as readonly QueryAnswer[]);
+  return unready;
+}
 
-  /** Takes the next round of steps. */
-  *#advance(racer: Racer): Waiting<Unready | undefined> {
-    const answers = racer.given.shift() ?? (yield* this.#asked.read(racer.run, racer.visitsMax, this.#runs));
-    racer.visitsMax *= 2;
-    return racer.run.take(answers);
-  }
+function leadOver(wastedCount: number): number {
+  return wastedCount + Math.max(LEAD_MIN, LEAD_SHARE * wastedCount);
+}
 
-  /** Gives a round to each late rival that has not used up its share. Returns the run of one that has finished. */
-  *#advanceLateRivals(best: Racer): Waiting<PlanRun | null> {
-    const { run } = best;
-    if (best.lateRivals === null && (run.rejectedCount === 0 || !run.isMidway)) return null;
-    best.lateRivals ??= this.#query
-      .lateRivalsOf(run.planned.plan)
-      .map((one) => this.#begin(one, [], RACE_VISITS_FIRST));
-    for (const rival of best.lateRivals) {
-      if (rival.run.examinedCount * best.lateRivals.length >= run.rejectedCount) continue;
-      const failure = yield* catching(this.#advance(rival));
-      if (failure instanceof EnvelopeError && !ERRORS_OF_PLAN.includes(failure.code)) throw failure;
-      if (failure !== undefined) best.lateRivals = best.lateRivals.filter((one) => one !== rival);
-      else if (rival.run.isDone) return rival.run;
-    }
-    return null;
-  }
+function answered(page: Page, { source, index }: Plan, { scope }: Query, { examined }: Spent): Answered {
+  const { hits, after, hasMore } = page;
+  const ends = { after, first: hits[0]?.position, last: hasMore ? hits.at(-1)!.position : null };
+  return {
+    page: scope.isBackward ? { ...page, hits: hits.toReversed() } : page,
+    ...cursorsOf(scope, ends, () => signatureOfSource(source, scope)),
+    index: index?.name ?? null,
+    examined,
+  };
 }

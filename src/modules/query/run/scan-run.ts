@@ -1,80 +1,64 @@
-/** Walks the ranges of one stage in all shards, and the wide and stray documents that the shards report. Any thread. */
+/** Runs one scan in all shards, and the scans of the wide and mistyped documents that the shards report. Any thread. */
 import { WIDE } from "../../../indexing/entry-format.ts";
-import type { OrderField, Plan, QueryAnswer } from "../../../indexing/query-types.ts";
+import type { MergeScan, OrderField, QueryAnswer, RangeScan, Rounds } from "../../../indexing/query-types.ts";
 import { type Range, rangeOfPrefix } from "../../../indexing/rows.ts";
 import { comesBefore } from "../language/filter.ts";
-import type { Gathered } from "./gathered.ts";
-import type { PageRequest, Rounds, ShardStep } from "./page-types.ts";
-import { SINGLE_WALK, type Stage } from "../plan/nulls-last.ts";
+import type { MappedScan } from "../plan/nulls-last.ts";
+import { sortedFieldsOf, type Walk } from "../plan/sources.ts";
+import { type Covered, type Gathered, stepOf } from "./gathered.ts";
 
-interface Source {
+/** A scan that is under way in one shard. */
+interface Scanning {
   readonly shard: number;
-  readonly plan: Plan;
+  readonly scan: Walk;
   readonly from: string | null;
+  /** So many gathered hits come before all that it can still find. */
+  readonly earlierCount: number;
 }
 
-/** A page asks for one more hit than it takes, which tells whether another page follows. */
-export function stepOf(
-  plan: Plan,
-  { after, limit, keysOnly, aggregate }: PageRequest,
-  takenCount = 0,
-): ShardStep["step"] {
-  return {
-    plan,
-    from: null,
-    after,
-    before: null,
-    limit: limit === 0 ? 0 : limit + 1 - takenCount,
-    keysOnly,
-    aggregate,
-  };
-}
-
-/**
- * `takenCount` of the gathered hits come before all of the stage. Returns false if it has stopped because the lists of
- * the plan's terms would be faster.
- */
-export function* walkStage(
-  stage: Stage,
+/** `earlierCount` of the gathered hits come before all of the scan. */
+export function* runScan(
+  { scan, own, shown, lacking }: MappedScan,
   shards: readonly number[],
   gathered: Gathered,
-  takenCount = gathered.hits.length,
-): Rounds<boolean> {
-  const own = { ...gathered.request, after: stage.own(gathered.request.after) };
-  let sources: readonly Source[] = shards.map((shard) => ({ shard, plan: stage.plan, from: null }));
-  while (sources.length > 0) {
-    const before = stage.own(gathered.before);
-    const answers = yield sources.map(({ shard, plan, from }) => ({
+  earlierCount = gathered.hits.length,
+): Rounds<Covered> {
+  const request = { ...gathered.request, after: own(gathered.request.after) };
+  const isPast = ({ scan, from }: Scanning, before: string | null): boolean =>
+    scan.sorted === null &&
+    from !== null &&
+    before !== null &&
+    !comesBefore(from.slice(scan.head.length), before, request.scope.isReverse);
+  let open: readonly Scanning[] = shards.map((shard) => ({ shard, scan, from: null, earlierCount }));
+  let before = own(gathered.before);
+  while (open.length > 0) {
+    const answers = yield open.map(({ shard, scan, from, earlierCount }) => ({
       shard,
-      step: { ...stepOf(plan, own, takenCount), from, before },
+      step: { ...stepOf(scan, request, gathered.hitCount, earlierCount), from, before },
     }));
-    if (answers.some(({ prefersLists }) => prefersLists)) return false;
-    gathered.add(answers, stage.shown);
-    sources = sources.flatMap((source, at) => nextSources(source, answers[at]!, stage.own(gathered.before)));
+    gathered.add(answers, shown);
+    before = own(gathered.before);
+    open = open.flatMap((one, at) => nextScans(one, answers[at]!)).filter((one) => !isPast(one, before));
   }
-  return true;
+  return { scan, after: request.after, before, ...(lacking && { lacking }) };
 }
 
-/** The walk over the wide documents of the plan's part. */
-export function widePlan(plan: Plan, sorted: readonly OrderField[]): Plan {
-  return asidePlan(plan, rangeOfPrefix(plan.head + WIDE), sorted);
+/** The scan of the wide documents that have the same head. */
+export function wideScan(scan: RangeScan | MergeScan, sorted: readonly OrderField[]): RangeScan {
+  return scanAside(scan, rangeOfPrefix(scan.head + WIDE), sorted);
 }
 
-function asidePlan(plan: Plan, range: Range, sorted: readonly OrderField[]): Plan {
-  return { ...plan, ...SINGLE_WALK, ranges: [range], walked: [], sorted };
+function scanAside({ head, filter }: RangeScan | MergeScan, range: Range, sorted: readonly OrderField[]): RangeScan {
+  const unproven = { isExact: false, marks: null, groupAt: -1 };
+  return { kind: "ranges", head, ranges: [range], filter, sorted, walked: [], ...unproven, mistyped: [] };
 }
 
-function nextSources(
-  { shard, plan }: Source,
-  { reached, hasWide, hasStrays }: QueryAnswer,
-  before: string | null,
-): Source[] {
-  const isPast = (from: string): boolean =>
-    plan.sorted === null && before !== null && !comesBefore(from.slice(plan.head.length), before, plan.isReverse);
-  const next: Source[] = reached === null || isPast(reached) ? [] : [{ shard, plan, from: reached }];
-  const aside = (one: Plan): void => void next.push({ shard, plan: one, from: null });
-  if (hasWide && plan.walked.length > 0) aside(widePlan(plan, plan.sorted ?? plan.walked));
-  if (hasStrays && plan.strays) aside(asidePlan(plan, plan.strays.range, plan.strays.sorted));
-  if (hasStrays) for (const range of plan.laterStrays ?? []) aside(asidePlan(plan, range, plan.sorted!));
-  return next;
+function nextScans(last: Scanning, { hits, reached, hasWide, hasMistyped }: QueryAnswer): Scanning[] {
+  const { scan } = last;
+  const earlierCount = last.earlierCount + (scan.sorted === null ? hits.length : 0);
+  const next = reached === null ? [] : [{ ...last, from: reached, earlierCount }];
+  if (scan.kind === "keys" || scan.walked.length === 0) return next;
+  const wide = hasWide ? [wideScan(scan, sortedFieldsOf(scan))] : [];
+  const mistyped = hasMistyped ? scan.mistyped.map(({ range, sorted }) => scanAside(scan, range, sorted)) : [];
+  return [...next, ...[...wide, ...mistyped].map((aside) => ({ ...last, scan: aside }))];
 }

@@ -1,68 +1,76 @@
-/**
- * Runs a planned query over shards: its offset, and then the stages of its page, or the lists of its search. It yields
- * the steps that it needs next. Any thread.
- */
-import type { Plan } from "../../../indexing/query-types.ts";
-import { Gathered } from "./gathered.ts";
+/** Runs the source of a plan over shards, into a page or totals. It yields the steps that it needs next. Any thread. */
+import { assert, unreachable } from "../../../core/assert.ts";
+import type { Rounds } from "../../../indexing/query-types.ts";
+import type { Request, WantedPage } from "../language/query.ts";
+import { type MappedScan, sequenceOf, unmapped } from "../plan/nulls-last.ts";
+import type { Prefixed, Source } from "../plan/sources.ts";
+import { type Covered, Gathered, type Page } from "./gathered.ts";
 import { listedPage, rankedPage } from "./listed-page.ts";
-import type { Covered, Page, PageRequest, Rounds, ShardStep } from "./page-types.ts";
-import { stepOf, walkStage } from "./scan-run.ts";
-import { beginsWithPlan, stagesOf } from "../plan/nulls-last.ts";
+import { runScan } from "./scan-run.ts";
 
 /** An offset is skipped in pages of so many keys. */
 const SKIPPED_KEYS_MAX = 10_000;
 
-type Run = Rounds<Page>;
-
-/** The step with which each shard begins a page, unless the plan is ranked. */
-export function firstStepOf(plan: Plan, request: PageRequest): ShardStep["step"] {
-  const first = request.offset > 0 ? skippedPage(request) : request;
-  if (beginsWithPlan(plan, first.after)) return stepOf(plan, first);
-  const stage = stagesOf(plan, first.after).next().value!;
-  return stepOf(stage.plan, { ...first, after: stage.own(first.after) });
-}
-
-export function runQuery(plan: Plan, shards: readonly number[], request: PageRequest): Run {
-  return request.offset > 0 ? runAfterOffset(plan, shards, request) : runPage(plan, shards, request);
+/** Throws TOO_LARGE and INVALID_ARGUMENT. */
+export function runSource(source: Source, shards: readonly number[], request: Request): Rounds<Page> {
+  const { wanted } = request;
+  const skips = wanted.kind === "page" && wanted.offset > 0;
+  return skips ? runAfterOffset(source, shards, request, wanted) : pageOf(source, shards, request);
 }
 
 /** Follows the cursors of pages without values, and forgets each. So a shard knows nothing of offsets. */
-function* runAfterOffset(plan: Plan, shards: readonly number[], request: PageRequest): Run {
-  let rest = request;
+function* runAfterOffset(
+  source: Source,
+  shards: readonly number[],
+  request: Request,
+  wanted: WantedPage,
+): Rounds<Page> {
   const covered: Covered[] = [];
-  for (;;) {
-    const page = yield* runPage(plan, shards, rest.offset > 0 ? skippedPage(rest) : rest);
-    covered.push(...page.covered);
-    if (rest.offset === 0) return { ...page, covered };
-    const after = page.hits.at(-1)?.position ?? rest.after ?? "";
-    if (!page.hasMore) return { ...page, hits: [], after, covered };
-    rest = { ...rest, after, offset: rest.offset - page.hits.length };
+  let { after } = request;
+  for (let left = wanted.offset; left > 0; ) {
+    const keys = { ...wanted, limit: Math.min(left, SKIPPED_KEYS_MAX), keysOnly: true, wholeBytesMax: null };
+    const skipped = yield* pageOf(source, shards, { ...request, after, wanted: keys });
+    covered.push(...skipped.covered);
+    after = skipped.hits.at(-1)?.position ?? after ?? "";
+    if (!skipped.hasMore) return { ...skipped, hits: [], after, covered };
+    left -= skipped.hits.length;
+  }
+  const page = yield* pageOf(source, shards, { ...request, after });
+  return { ...page, covered: [...covered, ...page.covered] };
+}
+
+function* pageOf(source: Source, shards: readonly number[], request: Request): Rounds<Page> {
+  switch (source.kind) {
+    case "keys":
+    case "ranges":
+    case "merge":
+      return yield* runSequence([unmapped(source)], shards, request);
+    case "nullsLast":
+      return yield* runSequence(sequenceOf(source, request), shards, request);
+    case "lists":
+      return (yield* listedPage(source, shards, request)) ?? (yield* pageOf(source.scan, shards, request));
+    case "ranked":
+      return yield* rankedPage(source, shards, request);
+    case "prefixed":
+      return yield* prefixedPage(source, shards, request);
+    default:
+      return unreachable(source);
   }
 }
 
-function skippedPage({ after, offset }: PageRequest): PageRequest {
-  return { after, offset: 0, limit: Math.min(offset, SKIPPED_KEYS_MAX), keysOnly: true };
-}
-
-function runPage(plan: Plan, shards: readonly number[], request: PageRequest): Run {
-  if (plan.isRanked) return rankedPage(plan, shards, request);
-  return plan.terms && request.limit === 0 ? searchedPage(plan, shards, request) : walkedPage(plan, shards, request);
-}
-
-function* searchedPage(plan: Plan, shards: readonly number[], request: PageRequest): Run {
-  return (
-    (yield* listedPage(plan, shards, request)) ?? (yield* walkedPage({ ...plan, terms: undefined }, shards, request))
-  );
-}
-
-function* walkedPage(plan: Plan, shards: readonly number[], request: PageRequest): Run {
-  const gathered = new Gathered(plan, request);
+function* runSequence(scans: Iterable<MappedScan>, shards: readonly number[], request: Request): Rounds<Page> {
+  const gathered = new Gathered(request);
   const covered: Covered[] = [];
-  for (const stage of stagesOf(plan, request.after)) {
-    if (!(yield* walkStage(stage, shards, gathered))) return yield* searchedPage(plan, shards, request);
-    const { own, lacking } = stage;
-    covered.push({ plan: stage.plan, after: own(request.after), before: own(gathered.before), lacking });
+  for (const scan of scans) {
+    covered.push(yield* runScan(scan, shards, gathered));
     if (gathered.before !== null) break;
   }
   return gathered.page(covered);
+}
+
+function* prefixedPage({ source, start }: Prefixed, shards: readonly number[], request: Request): Rounds<Page> {
+  const { after } = request;
+  assert(after === null || after.startsWith(start), "a prefixed source is planned only for a cursor of its own");
+  const page = yield* pageOf(source, shards, { ...request, after: after?.slice(start.length) ?? null });
+  return { ...page, after, hits: page.hits.map((hit) => ({ ...hit, position: start + hit.position })) };
 }

@@ -15,7 +15,7 @@ import {
   type WalkAnswer,
   type WalkStep,
 } from "../../../indexing/nearest-step.ts";
-import { PAGE_BYTES_MAX } from "../run/gathered.ts";
+import { PAGE_BYTES_MAX } from "../language/query.ts";
 import { Budget, detached, type Rows, type Version, storedValue, walkStep } from "../../../indexing/rows.ts";
 import { exactDistance } from "../vectors/kernel.ts";
 import { KEY_START } from "./shard-graph.ts";

@@ -22,13 +22,14 @@ import type { Span } from "../../../indexing/span-format.ts";
 import { MOMENT_GONE } from "../../../shard/past/past-reads.ts";
 import { auditStep, uniqueStarts, type Violation, violationIn } from "../../../indexing/audit.ts";
 import { covers } from "../../../indexing/definition.ts";
-import { type KeyedDocument, partsOf } from "../../../indexing/entry-format.ts";
+import { type KeyedDocument, numberIn, partsOf } from "../../../indexing/entry-format.ts";
 import { documentOf } from "../../../indexing/json-document.ts";
 import { wrongTypeIn } from "../../../indexing/unique-types.ts";
 import { FLAG_TYPED } from "../../../record/command-format.ts";
 import { firstSteps } from "../run/first-steps.ts";
-import { planQuery, type Query } from "../plan/planner.ts";
-import { firstStepOf } from "../run/source-run.ts";
+import { type PlannedQuery, planQuery } from "../plan/planner.ts";
+import { newStep, oldAnswer } from "../run/previous-release.ts";
+import { race } from "../run/race.ts";
 import { keptAnswer, queryStep } from "../run/query-step.ts";
 import type { QueryStep, StepAnswer } from "../../../indexing/query-types.ts";
 import { sentOptions } from "../language/sent-options.ts";
@@ -197,9 +198,14 @@ export class ShardIndexes implements ModulePart {
     const { store } = this.#context;
     const timedRows = (): StoreRows => new StoreRows(store, bucket, nowMs, store.beginStep());
     switch (query.kind) {
-      case "query": {
+      case "step": {
         const answer = this.query(bucket, query.step, nowMs);
         return isUnready(answer) ? answer : keptAnswer(answer);
+      }
+      case "query": {
+        const step = newStep(query.step);
+        const answer = this.query(bucket, step, nowMs);
+        return isUnready(answer) ? answer : oldAnswer(keptAnswer(answer), step);
       }
       case "find": {
         const planned = this.#plan(bucket, query);
@@ -231,7 +237,7 @@ export class ShardIndexes implements ModulePart {
   }
 
   /** Null unless the asker knows the same indexes. Throws like `planQuery`. */
-  #plan(bucket: number, { options, prefixes, readable, numbers }: FindQuery): Query | null {
+  #plan(bucket: number, { options, prefixes, readable, numbers }: FindQuery): PlannedQuery | null {
     const definitions = (this.#records.get(bucket) ?? NO_INDEXES).indexes.map(({ definition }) => definition);
     if (definitions.length !== numbers.length || definitions.some(({ number }, at) => number !== numbers[at]))
       return null;
@@ -240,19 +246,20 @@ export class ShardIndexes implements ModulePart {
 
   /** A query of one step sees one state, so only the later steps let other requests pass. Throws CORRUPTION. */
   query(bucket: number, step: QueryStep, nowMs: number): StepAnswer | Unready {
-    const { plan, past } = step;
+    const { scope, scan, sink, past } = step;
+    const number = numberIn(scan.head);
     this.#stepShare.wasBusy = true;
     const record = past === undefined ? this.#records.get(bucket) : this.#recordAt(bucket, past.moment, nowMs);
-    const index = record?.indexes.find(({ definition }) => definition.number === plan.number);
-    if (plan.number !== 0 && index?.state !== "ready") return { unready: index?.state ?? "absent" };
+    const index = record?.indexes.find(({ definition }) => definition.number === number);
+    if (number !== 0 && index?.state !== "ready") return { unready: index?.state ?? "absent" };
     const { store } = this.#context;
     const timer = store.beginStep(step.from !== null);
     const rows =
       past === undefined
         ? new StoreRows(store, bucket, nowMs, timer)
         : new StoreRows(store, bucket, stampMs(past.moment), timer, { ...past, hidden: new Set(past.hidden) });
-    const wantsAll = (prefix: string): boolean => plan.excluded === undefined && covers(plan.prefixes, prefix);
-    if (step.limit === 0 && index?.definition.prefixes.every(wantsAll)) rows.withStretches();
+    const wantsAll = (prefix: string): boolean => scope.excluded === null && covers(scope.prefixes, prefix);
+    if (sink.kind === "totals" && index?.definition.prefixes.every(wantsAll)) rows.withStretches();
     return queryStep(rows, step, index?.definition.marksStale === true);
   }
 
@@ -289,10 +296,11 @@ export class ShardIndexes implements ModulePart {
   }
 
   *announceQuery(bucket: number, query: IndexQuery): Announcement {
-    if (query.kind === "query") yield* announceQuery(this.#context.store, bucket, query.step);
+    if (query.kind === "step") yield* announceQuery(this.#context.store, bucket, query.step);
     const planned = query.kind === "find" ? caught(() => this.#plan(bucket, query)) : null;
     if (planned === null || planned instanceof EnvelopeError) return;
-    yield* announceQuery(this.#context.store, bucket, firstStepOf(planned.plans[0]!.plan, planned));
+    const first = race(planned, [0]).next([]);
+    if (!first.done) yield* announceQuery(this.#context.store, bucket, first.value.steps[0]!.step);
   }
 
   /** Null if the index with this number has all its entries. */

@@ -10,9 +10,8 @@
  * The numbers are big-endian, with a fixed point. If no term has a weight, the position in the walk over the entries
  * follows the statistics instead. Any thread.
  */
-import type { SearchTerm } from "../../../indexing/query-types.ts";
 import type { Intersection, ShardCandidate } from "./intersection.ts";
-import { LISTED_DOCUMENTS_MAX, type TermList } from "./posting-lists.ts";
+import { LISTED_DOCUMENTS_MAX, type SearchTerm, type TermList } from "./posting-lists.ts";
 
 const K1 = 1.2;
 const B = 0.75;

@@ -1,11 +1,10 @@
-/** Forms groups by the values of a field (value-format.ts), in a step or in a query, and counts them. Any thread. */
+/** Forms groups by the values of a field (value-format.ts), in a step or in a query. Any thread. */
 import { ByteWriter } from "../../../core/bytes/byte-writer.ts";
 import { byteString, bytesOfString, copyBytes, writeLatin1 } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { willCopy } from "../../../core/read-meter.ts";
 import type { Field } from "../../../indexing/definition.ts";
 import { type Document, isDecoded, JsonDocument } from "../../../indexing/json-document.ts";
-import type { Group } from "../../../indexing/query-types.ts";
 import { OBJECT, WHOLE_BYTES_MAX } from "../../../indexing/value-format.ts";
 
 const GROUPS_MAX = 10_000;
@@ -108,24 +107,5 @@ export class GroupTable<State> {
     copyBytes(bytes, start, end, this.values, place.start);
     this.#places.set(key, place);
     return place.state;
-  }
-}
-
-/** The counts of `countBy`. Adding throws TOO_LARGE. */
-export class Groups {
-  readonly #table = new GroupTable(() => ({ count: 0 }));
-
-  add(value: string, count: number): void {
-    this.#table.at(value).count += count;
-  }
-
-  addDocument(document: Document, field: Field): void {
-    const only = this.#table.onlyGroupOf(document, field);
-    if (only !== null) only.count += 1;
-    else for (const group of this.#table.groupsOf(document, field)) group.count += 1;
-  }
-
-  list(): Group[] {
-    return this.#table.list().map(([value, { count }]) => [value, count]);
   }
 }

@@ -6,7 +6,7 @@
  *   u32 length, text     sum: its units in decimal digits if they are long; min, max: the value, if there is one
  *   f64 units            sum: its units if there is no text
  *   u32 size             sum: the places of its units; min, max: the length of the longest value
- *   u64 count            sum: the numbers that were added
+ *   u64 count            sum: the numbers that were added; count: the documents
  */
 import type { ByteReader } from "../../../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../../../core/bytes/byte-writer.ts";

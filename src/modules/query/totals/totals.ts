@@ -1,7 +1,8 @@
 /**
- * The sums, minima and maxima of an aggregate, in a step or in a query. Neither a result nor an error depends on how
- * the matches are divided among steps. Any thread.
+ * The counts, sums, minima and maxima of an aggregate, in a step or in a query. Neither a result nor an error depends
+ * on how the matches are divided among steps. Any thread.
  */
+import { assert, unreachable } from "../../../core/assert.ts";
 import { ByteReader } from "../../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../core/bytes/byte-writer.ts";
 import { byteString, compareWithString } from "../../../core/bytes/bytes.ts";
@@ -26,18 +27,33 @@ const TOTAL = new Total();
 interface Tally {
   /** The length of the longest value that it has compared. Unlike that of the best one, it never falls. */
   readonly longestBytes: number;
-  addDocument(document: Document, field: Field): void;
+  addDocument(document: Document): void;
   add(total: Total): void;
   describe(into: Total): void;
   json(): string;
 }
 
-const NEW_TALLY: Readonly<Record<Aggregate["function"], () => Tally>> = {
-  sum: () => new Sum(),
-  average: () => new Average(),
-  min: () => new Extreme(-1),
-  max: () => new Extreme(1),
-};
+function newTally(aggregate: Aggregate): Tally {
+  switch (aggregate.function) {
+    case "count":
+      return new Count();
+    case "sum":
+      return new Sum(aggregate.field);
+    case "average":
+      return new Average(aggregate.field);
+    case "min":
+    case "max":
+      return new Extreme(aggregate.field, aggregate.function === "max" ? 1 : -1);
+    default:
+      return unreachable(aggregate);
+  }
+}
+
+/** The fields that an aggregate reads from each match. A plain count has none, and needs no `Totals`. */
+export function fieldsOf(aggregate: Aggregate): readonly Field[] {
+  const own = aggregate.function === "count" ? [] : [aggregate.field];
+  return aggregate.by === null ? own : [...own, aggregate.by];
+}
 
 export class Totals {
   readonly #aggregate: Aggregate;
@@ -49,26 +65,33 @@ export class Totals {
 
   constructor(aggregate: Aggregate) {
     this.#aggregate = aggregate;
-    this.#table = new GroupTable(NEW_TALLY[aggregate.function]);
+    this.#table = new GroupTable(() => newTally(aggregate));
     this.#all = aggregate.by === null ? this.#table.at(ALL) : null;
   }
 
   /** Throws TOO_LARGE. */
   addDocument(document: Document): void {
-    const { field, by } = this.#aggregate;
+    const { by } = this.#aggregate;
     const only = this.#all ?? this.#table.onlyGroupOf(document, by!);
     if (only !== null) {
       const { longestBytes } = only;
-      only.addDocument(document, field);
+      only.addDocument(document);
       return this.#charge(only.longestBytes - longestBytes);
     }
     const groups = this.#table.groupsOf(document, by!);
     if (groups.size === 0) return;
     // The field is read once, however many groups the document has.
-    const own = NEW_TALLY[this.#aggregate.function]();
-    own.addDocument(document, field);
+    const own = newTally(this.#aggregate);
+    own.addDocument(document);
     own.describe(TOTAL);
     for (const tally of groups) this.#addTo(tally, TOTAL);
+  }
+
+  /** Counts documents that have not been read. Throws TOO_LARGE. */
+  addCount(group: string, count: number): void {
+    assert(this.#aggregate.function === "count", "only a count needs no values");
+    TOTAL.set("", 0, 0, count);
+    this.#table.at(group).add(TOTAL);
   }
 
   /** Adds the answer of a step. Throws TOO_LARGE and PROTOCOL. */
@@ -121,16 +144,43 @@ export class Totals {
   }
 }
 
+class Count implements Tally {
+  readonly longestBytes = 0;
+  #count = 0;
+
+  addDocument(): void {
+    this.#count += 1;
+  }
+
+  add({ count }: Total): void {
+    this.#count += count;
+  }
+
+  describe(into: Total): void {
+    into.set("", 0, 0, this.#count);
+  }
+
+  json(): string {
+    return String(this.#count);
+  }
+}
+
 class Sum extends DecimalSum implements Tally, NumberSink {
   protected count = 0;
+  readonly #field: Field;
+
+  constructor(field: Field) {
+    super();
+    this.#field = field;
+  }
 
   get longestBytes(): number {
     return 0;
   }
 
-  addDocument(document: Document, field: Field): void {
-    if (document instanceof JsonDocument) return document.passNumbers(field, this);
-    for (const value of document.valuesOf(field)) {
+  addDocument(document: Document): void {
+    if (document instanceof JsonDocument) return document.passNumbers(this.#field, this);
+    for (const value of document.valuesOf(this.#field)) {
       if (value[0] !== TAGS.number) continue;
       this.count += 1;
       this.addText(jsonOfValue(value));
@@ -180,19 +230,21 @@ function checkFinite(result: number): void {
 /** A minimum or maximum. */
 class Extreme implements Tally {
   longestBytes = 0;
+  readonly #field: Field;
   /** 1 if a higher value is better, and −1 if a lower one is. */
   readonly #direction: number;
   /** Empty until there is a value. */
   #best = "";
 
-  constructor(direction: number) {
+  constructor(field: Field, direction: number) {
+    this.#field = field;
     this.#direction = direction;
   }
 
-  addDocument(document: Document, field: Field): void {
-    const length = readOnlyValue(document, field);
+  addDocument(document: Document): void {
+    const length = readOnlyValue(document, this.#field);
     if (length < 0) {
-      for (const value of document.valuesOf(field)) if (value !== OBJECT) this.#take(value, value.length);
+      for (const value of document.valuesOf(this.#field)) if (value !== OBJECT) this.#take(value, value.length);
     } else if (this.#best === "" || this.#direction * compareWithString(ONLY_VALUE, 0, length, this.#best) > 0)
       this.#best = byteString(ONLY_VALUE, 0, length);
     this.longestBytes = Math.max(this.longestBytes, length);

@@ -1,7 +1,7 @@
 /** The length of the steps of a build follows the other work of its shard. */
 import { expect, spyOn } from "bun:test";
 import { planQuery } from "../../../../src/modules/query/plan/planner.ts";
-import { firstStepOf } from "../../../../src/modules/query/run/source-run.ts";
+import { stepOf } from "../../../../src/modules/query/run/gathered.ts";
 import { ShardIndexes } from "../../../../src/modules/query/shard/shard-indexes.ts";
 import { serve } from "../../../cli/import/served-database.ts";
 import { longTest } from "../../../scale.ts";
@@ -20,7 +20,9 @@ longTest("the steps of a build are longest while neither queries nor writes run"
     if (query.kind !== "upkeep") return answer.call(this, bucket, query, nowMs);
     const step = answer.call(this, bucket, { ...query, visitsMax: 64 }, nowMs);
     keyCounts.push(step?.keyCount ?? 0);
-    besides(() => this.query(bucket, { ...firstStepOf(KEYS.plans[0].plan, KEYS), visitsMax: 8 }, nowMs));
+    besides(() =>
+      this.query(bucket, { ...stepOf(KEYS.plans[0].source, KEYS.query), visitsMax: 8, wasteMax: 8 }, nowMs),
+    );
     return step;
   });
   const usualKeys = async (name: string, work): Promise<number> => {

@@ -27,7 +27,7 @@ const parameters = new Map([
 const textFields = index.fields.filter(({ type }) => type === "text");
 const parse = (query) => parseSearchQuery(query, { fields: index.fields, textFields, parameters });
 const filterOf = (query) =>
-  planQuery([index], { where: parse(query).where, scan: true }, { readable: [""] }).plans[0].plan.filter;
+  planQuery([index], { where: parse(query).where, scan: true }, { readable: [""] }).query.filter;
 
 /** A query that needs no brackets around it, and its meaning. */
 function randomTerm(random, depth) {

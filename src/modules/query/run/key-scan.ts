@@ -1,0 +1,37 @@
+/** One step of a scan of the keys. Any thread. */
+import { CLOSE_BRACE, JSON_DEPTH_MAX, OPEN_BRACE } from "../../../core/bytes/json-text.ts";
+import type { KeyScan, QueryStep } from "../../../indexing/query-types.ts";
+import { type Rows, type Version, walkStep } from "../../../indexing/rows.ts";
+import type { StepMatches } from "./matches.ts";
+import { KeySlice } from "./sinks.ts";
+
+/** A longer value may be nested too deeply for a query. */
+const UNCHECKED_BYTES_MAX = 2 * JSON_DEPTH_MAX;
+
+/** Returns the `from` of the next step, or null at the end. Throws CORRUPTION. */
+export function scanKeys(
+  rows: Rows,
+  step: QueryStep,
+  scan: KeyScan,
+  found: StepMatches,
+  from: string | null,
+): string | null {
+  const walk = { space: "values", ranges: scan.ranges, isReverse: step.scope.isReverse, from } as const;
+  const key = new KeySlice();
+  return walkStep(rows, walk, found.budget, (row) => {
+    const version = found.read(row);
+    key.set(row.keyMemory, row.keyStart, row.keyStart, row.keyEnd);
+    if (step.isUnchecked === true && looksLikeJson(version)) return void found.add("", key, version);
+    const document = found.documentOf(version);
+    if (document !== null && found.matches(document)) found.addDocument(document, key, version);
+    if (found.isSpent) found.budget.left = 0;
+  });
+}
+
+/** Whether a value is likely an object, and so short that JSON.parse accepts it only if a query does. */
+function looksLikeJson({ bytes, start, end }: Version): boolean {
+  const byteCount = end - start;
+  return (
+    byteCount >= 2 && byteCount <= UNCHECKED_BYTES_MAX && bytes[start] === OPEN_BRACE && bytes[end - 1] === CLOSE_BRACE
+  );
+}
