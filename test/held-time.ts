@@ -39,17 +39,17 @@ export function holdTime(): { release(): void } & Disposable {
 
 /**
  * Lets time pass at once for every `RealClock` of this thread, until the test ends. Running timers keep their pace.
- * The clock then jumps back, so the file must have no node that outlives the test.
+ * The clock then jumps back, so the file must have no node that outlives the test. Another build has its own class.
  */
-export function movableTime(): { pass(ms: number): void } {
+export function movableTime({ prototype } = RealClock): { pass(ms: number): void } {
   let passedMs = 0;
   for (const name of ["wallMs", "monotonicMs"] as const) {
-    const read = RealClock.prototype[name];
-    RealClock.prototype[name] = function (this: RealClock) {
+    const read = prototype[name];
+    prototype[name] = function (this: RealClock) {
       return read.call(this) + passedMs;
     };
     onTestFinished(() => {
-      RealClock.prototype[name] = read;
+      prototype[name] = read;
     });
   }
   return {

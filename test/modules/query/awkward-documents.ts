@@ -1,5 +1,6 @@
 /** Awkward documents, random queries, and a plain model of their results. The model shares no code with src/. */
 import type { Random } from "../../../src/core/random.ts";
+import { nearestDouble } from "./sum-model.ts";
 
 /** As JSON text. Some of them are two spellings of one value. */
 // biome-ignore format: a list
@@ -19,6 +20,8 @@ const SPACES = ["", "", "", " ", "\n\t", "\r "];
 /** A text of 4,096 bytes is read in another way than a shorter one, and a long one lies in a file of its own. */
 const SIZES = [4092, 4093, 4094, 4095, 4096, 4097, 4100, 70_000];
 const OPERANDS = { s: STRINGS, n: NUMBERS, b: BOOLEANS, "o.s": STRINGS };
+/** Beyond 255 bytes, a hash sorts a string. That puts this one with "a" at its end after the one with "b". */
+const LONG = "x".repeat(300);
 const FIELDS = Object.keys(OPERANDS);
 const DECODER = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -115,6 +118,66 @@ export function textCondition(random: Random) {
   return { [random.pick(["s", "s", "o.s"])]: condition };
 }
 
+/** Few values, so that each has many documents. An entry holds only the start of the long strings. */
+const ORDINARY = {
+  s: ["", "a", "A", "ab", `${LONG}a`, `${LONG}b`],
+  n: [-1.5, 0, 0.1, 0.2, 1, 5, 10, 2 ** 53 - 1],
+  b: [true, false],
+};
+
+/**
+ * Most awkward documents force a query to read values. With these, entries and remembered counts can answer it.
+ * `oddShare` of their fields are missing, arrays, or of another type.
+ */
+function ordinaryDocument(random: Random, oddShare: number): Uint8Array {
+  const fields = Object.entries(ORDINARY).map(([name, values]) => {
+    const [one, other] = [random.pick(values), random.pick(values)];
+    const odd = [undefined, null, [], [one], [one, one], [one, other], [one, "a", 5], "5", 5, {}];
+    return [name, random.chance(oddShare) ? random.pick(odd) : one];
+  });
+  return new TextEncoder().encode(JSON.stringify(Object.fromEntries(fields)));
+}
+
+function ordinaryQuery(random: Random) {
+  const conditions = Object.entries(ORDINARY).flatMap(([name, values]) => {
+    const [one, other] = [random.pick(values), random.pick(values)];
+    const rare = [{ gt: one, lte: other }, { lt: one }, { ne: one }, { exists: random.chance(0.5) }];
+    const condition = random.pick([one, one, { in: [one, other] }, { gte: one }, random.pick(rare)]);
+    return random.chance(0.4) ? [[name, condition]] : [];
+  });
+  return { ...awkwardQuery(random), where: Object.fromEntries(conditions) };
+}
+
+/** Up to four indexes, whose further fields often cover a filter, an order or a total. */
+function ordinaryIndexes(random: Random) {
+  const lists = Array.from({ length: random.between(1, 4) }, () => {
+    const left = Object.keys(ORDINARY);
+    return Array.from({ length: random.between(1, 3) }, () => left.splice(random.below(left.length), 1)[0]);
+  });
+  const fieldsOf = (names) => Object.fromEntries(names.map((name) => [name, typeof ORDINARY[name][0]]));
+  return Object.fromEntries(lists.map((names) => [names.join("_"), { fields: fieldsOf(names) }]));
+}
+
+const ordinary = (oddShare: number) => ({
+  document: (random: Random) => ordinaryDocument(random, oddShare),
+  query: ordinaryQuery,
+  indexes: ordinaryIndexes,
+});
+
+/** Their counts take whole indexes. Asked after each change, they meet every remembered count that it has touched. */
+export const WIDE_QUERIES = [{}, { s: { gte: "" } }, { n: { gte: -2 } }, { b: { gte: false } }].map((where) => ({
+  where,
+  prefix: "",
+  scan: true,
+}));
+
+/** The generators of each kind of data. */
+export const KINDS = {
+  awkward: { document: awkwardDocument, query: awkwardQuery, indexes: () => INDEXES },
+  mixed: ordinary(0.1),
+  uniform: ordinary(0),
+};
+
 /** A number is its digits times a power of ten. */
 class Exact {
   constructor(text: string) {
@@ -196,11 +259,23 @@ export function modelHits(
     if (document === undefined || !key.startsWith(prefix) || !holds(where, document)) continue;
     const values = orderBy === undefined ? [0] : valuesAt(document, [orderBy]);
     const usable = values.filter((value) => !isRestricted || meets(value, condition));
-    if (usable.length > 0) hits.push([usable.sort((a, b) => direction * compare(a, b))[0], key]);
+    const [first] = usable.sort((a, b) => direction * compare(a, b));
+    if (first !== undefined) hits.push([first === `${LONG}a` ? `${LONG}c` : first, key]);
     else if (includeMissing !== false) missing.push([0, key]);
   }
   const sorted = (some) => some.sort((a, b) => direction * (compare(a[0], b[0]) || compare(a[1], b[1])));
   return [...sorted(hits), ...sorted(missing)].map(([, key]) => key);
+}
+
+/** The result of `sum`, `min` or `max`, with a number as the nearest double. */
+export function modelTotal(documents: readonly unknown[], name: string, field: string): unknown {
+  const values = documents.flatMap((document) => valuesAt(document, [field])).filter((one) => sortable(one)[0] < 4);
+  const rounded = (scaled: bigint) => nearestDouble(scaled, 10n ** 500n) + 0;
+  // A sum refuses a number beyond the range of a double, even if another one cancels it.
+  if (name === "sum" && values.some((one) => !Number.isFinite(rounded(one.scaled ?? 0n)))) return Infinity;
+  if (name === "sum") return rounded(values.reduce((sum, one) => sum + (one.scaled ?? 0n), 0n));
+  const best = values.sort(compare).at(name === "min" ? 0 : -1) ?? null;
+  return best instanceof Exact ? rounded(best.scaled) : best;
 }
 
 /** The counts of `countBy` for the strings and booleans of a field. */

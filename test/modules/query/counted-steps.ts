@@ -3,6 +3,16 @@ import { spyOn } from "bun:test";
 import { KeyBatch } from "../../../src/indexing/key-batch.ts";
 import { NodeIndexes } from "../../../src/modules/query/node.ts";
 import { ShardIndexes } from "../../../src/modules/query/shard/shard-indexes.ts";
+import { Stretches } from "../../../src/shard/store/stretches.ts";
+
+/** Lets counts remember ranges of a few keys, so that a small bucket has many of them. */
+export function shortenStretches(stretchKeys: number): Disposable {
+  const { follow } = Stretches.prototype;
+  return spyOn(Stretches.prototype, "follow").mockImplementation(function (...given) {
+    this.options = { ...this.options, stretchKeys };
+    return follow.apply(this, given);
+  });
+}
 
 export function limitVisits(visitsMax: number): Disposable {
   const { query } = ShardIndexes.prototype;
