@@ -5,7 +5,11 @@ import { documentOf } from "../../../src/indexing/json-document.ts";
 
 export class MemoryRows {
   spaces = { values: new Map(), entries: new Map() };
+  /** The values that were looked up, and the rows that were walked. */
   readCount = 0;
+  walkedCount = 0;
+  /** The sorted keys of each space, as long as their number is the same and nothing was put. */
+  #sorted = {};
   /** The disk ends the present step after so many visits. */
   timelyVisits = Infinity;
 
@@ -24,13 +28,15 @@ export class MemoryRows {
   put(key: string, value: unknown, stampLow = 1, isIndexed = true): void {
     const bytes = utf8(value === undefined ? "no JSON" : JSON.stringify(value));
     const version = (stored) => ({ bytes: stored, start: 0, end: stored.length, expiryMs: 0, stampHigh: 0, stampLow });
-    if (this.spaces.values.has(key))
+    const isNew = !this.spaces.values.has(key);
+    this.#sorted = {};
+    if (!isNew)
       for (const { head } of this.indexes.flatMap(partsOf))
         this.spaces.entries.set(head + HAS_STALE, version(EMPTY_BYTES));
     this.spaces.values.set(key, version(bytes));
     // Old entries stay. Only a document that becomes wide, or stops being so, would be met twice through them.
     const isWideValue = bytes.length > 1000;
-    for (const [old, { bytes: value }] of this.spaces.entries)
+    for (const [old, { bytes: value }] of isNew ? [] : this.spaces.entries)
       if (old.slice(keyStartOf(value)) === key && (isWideValue || isWide({ key: old })))
         this.spaces.entries.delete(old);
     for (const part of isIndexed ? this.indexes.flatMap(partsOf) : []) {
@@ -61,13 +67,24 @@ export class MemoryRows {
   }
 
   walk(space, { low, high }, isReverse, visit): boolean {
-    const keys = [...this.spaces[space].keys()].filter((key) => key >= low && (high === "" || key < high)).sort();
-    const rowOf = (key) => ({
-      ...this.spaces[space].get(key),
-      keyMemory: bytesOfString(key),
-      keyStart: 0,
-      keyEnd: key.length,
-    });
-    return (isReverse ? keys.reverse() : keys).every((key) => visit(rowOf(key), true));
+    if (this.#sorted[space]?.length !== this.spaces[space].size)
+      this.#sorted[space] = [...this.spaces[space].keys()].sort();
+    const keys = this.#sorted[space];
+    const first = countBelow(keys, low);
+    const end = high === "" ? keys.length : countBelow(keys, high);
+    for (let passed = 0; passed < end - first; passed++) {
+      const key = keys[isReverse ? end - 1 - passed : first + passed];
+      const row = { ...this.spaces[space].get(key), keyMemory: bytesOfString(key), keyStart: 0, keyEnd: key.length };
+      this.walkedCount += 1;
+      if (!visit(row, true)) return false;
+    }
+    return true;
   }
+}
+
+function countBelow(keys: string[], key: string): number {
+  let count = 0;
+  for (let step = 1 << 20; step > 0; step >>= 1)
+    if (count + step <= keys.length && keys[count + step - 1] < key) count += step;
+  return count;
 }

@@ -1,0 +1,100 @@
+/** A further index never hurts: a page reads at most five times as much as with the best index alone, plus 500. */
+import { expect, test } from "bun:test";
+import { caught } from "../../../src/core/errors.ts";
+import { Random } from "../../../src/core/random.ts";
+import { parseDefinition } from "../../../src/indexing/definition.ts";
+import { planQuery } from "../../../src/modules/query/plan/planner.ts";
+import { scaled } from "../../scale.ts";
+import { newSeed } from "../../seed.ts";
+import { MemoryRows } from "./memory-rows.ts";
+import { ALL_KEYS, raced } from "./memory-runs.ts";
+
+const LISTING_COUNT = 4000;
+const TAGS_MAX = 4;
+const TYPES = { tenant: "number", tags: "number", status: "number", at: "number", price: "number" };
+// biome-ignore format: a list
+const INDEXES = [
+  "tenant at", "tenant tags", "tenant", "tenant status", "tenant price", "tenant status at", "tenant tags at", "at",
+  "tags", "tags at", "status", "status at price", "price", "at tenant",
+].map((name, at) => ({
+  ...parseDefinition(name, { fields: Object.fromEntries(name.split(" ").map((field) => [field, TYPES[field]])) }),
+  ...{ number: at + 1, listsStrays: true, marksStale: true },
+}));
+
+/** Low numbers are common, and high ones are rare. */
+const skewed = (random: Random, count: number): number => random.below(1 + random.below(1 + random.below(count)));
+
+/** No two listings tie in an order. The status depends on the time, and the keys follow neither. */
+function listings(random: Random, shardCount: number): MemoryRows[] {
+  const shards = Array.from({ length: shardCount }, () => new MemoryRows(INDEXES));
+  for (let at = 0; at < LISTING_COUNT; at++) {
+    const tags = Array.from({ length: random.below(TAGS_MAX + 1) }, () => skewed(random, 60));
+    const status = at < LISTING_COUNT / 2 ? 0 : 1 + skewed(random, 8);
+    const listing = { tenant: skewed(random, 6), tags, status, at, price: (at * 1237) % LISTING_COUNT };
+    shards[at % shardCount].put(`k${random.u32()}.${at}`, listing);
+  }
+  return shards;
+}
+
+function anyQuery(random: Random) {
+  const conditions = {
+    tenant: random.chance(0.8) ? random.below(6) : { in: [random.below(6), random.below(6)] },
+    tags: skewed(random, 60),
+    status: random.below(9),
+    price: { lt: skewed(random, LISTING_COUNT) },
+  };
+  return {
+    where: Object.fromEntries(
+      Object.entries(conditions).filter(([name]) => random.chance(name === "price" ? 0.2 : 0.6)),
+    ),
+    orderBy: random.pick(["at", "at", "at", "price", ["at"], [{ field: "price", reverse: true }]]),
+    reverse: random.chance(0.5),
+    limit: random.pick([1, 20, 20, 100, 1000]),
+  };
+}
+
+/** Null if the indexes do not serve the query. */
+function pageWith(shards, indexes, options) {
+  const planned = caught(() => planQuery(indexes, options, ALL_KEYS));
+  if (planned.code !== undefined) return null;
+  for (const rows of shards) rows.readCount = rows.walkedCount = 0;
+  const page = raced(shards, planned, { visitsMax: 2048 });
+  return { ...page, work: shards.reduce((sum, rows) => sum + rows.readCount + rows.walkedCount, 0) };
+}
+
+const seed = newSeed();
+
+test.each([1, 3])(
+  `in %d shards, up to four indexes read little more than the best of them (seed ${seed})`,
+  (shardCount) => {
+    const random = new Random(seed);
+    const shards = listings(random, shardCount);
+    let savedCount = 0;
+    for (let left = scaled(600); left > 0; left--) {
+      const options = anyQuery(random);
+      const indexes = [...new Set(Array.from({ length: 4 }, () => random.pick(INDEXES)))];
+      const pages = indexes.flatMap((index) => pageWith(shards, [index], options) ?? []);
+      if (pages.length === 0) continue;
+      const works = pages.map(({ work }) => work);
+      const page = pageWith(shards, indexes, options);
+      const shown = JSON.stringify({ options, indexes: indexes.map(({ name }) => name), works });
+      expect(page.keys, shown).toEqual(pages[0].keys);
+      expect(page.work, shown).toBeLessThanOrEqual(5 * Math.min(...works) + 500);
+      savedCount += Number(Math.max(...works) > 5 * Math.min(...works) + 500);
+      if (page.cursor === null) continue;
+      const next = pageWith(shards, indexes, { ...options, after: page.cursor });
+      expect(next.keys, shown).toEqual(pageWith(shards, indexes, { ...options, offset: options.limit }).keys);
+    }
+    expect(savedCount).toBeGreaterThan(0);
+  },
+);
+
+test("the newest listings with a common tag come from the index of the order, and those with a rare tag from the tag's", () => {
+  const shards = listings(new Random(1), 1);
+  const newest = (tags) =>
+    pageWith(shards, INDEXES.slice(0, 2), { where: { tenant: 0, tags }, orderBy: "at", reverse: true, limit: 20 });
+  expect(newest(0)).toMatchObject({ index: "tenant at", keys: { length: 20 } });
+  expect(newest(0).examined).toBeLessThan(300);
+  const rare = newest(40);
+  expect([rare.index, rare.examined]).toEqual(["tenant tags", rare.keys.length]);
+});
