@@ -12,6 +12,9 @@ const HEAD_COUNT = 4;
 /** Those of the key that is searched. */
 const SOUGHT = new Float64Array(HEAD_COUNT);
 
+/** An upper bound above all byte strings. */
+export const ABOVE_ALL_KEYS = "\u0100";
+
 /** Byte strings from `low` on, below `high`. */
 export interface Bounds {
   readonly low: string;
@@ -34,7 +37,8 @@ export class RangeList<Item extends Bounds> {
   insert(at: number, item: Item): void {
     const fitsBefore = (this.get(at - 1)?.high ?? item.low) <= item.low;
     assert(fitsBefore && item.high <= (this.get(at)?.low ?? item.high), "the ranges of a list do not overlap");
-    takeHeads(bytesOfString(item.high), 0, item.high.length);
+    if (item.high === ABOVE_ALL_KEYS) SOUGHT.fill(Infinity);
+    else takeHeads(bytesOfString(item.high), 0, item.high.length);
     this.#items.splice(at, 0, item);
     this.#heads.splice(at * HEAD_COUNT, 0, ...SOUGHT);
   }

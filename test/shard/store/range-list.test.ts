@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { bytesOfString } from "../../../src/core/bytes/bytes.ts";
-import { RangeList } from "../../../src/shard/store/range-list.ts";
+import { ABOVE_ALL_KEYS, RangeList } from "../../../src/shard/store/range-list.ts";
 import { scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
 
@@ -13,7 +13,8 @@ const KEYS = fc
 test("the place of a key is that of a search through all ranges", () => {
   const property = fc.property(fc.uniqueArray(KEYS), fc.array(KEYS), (bounds, keys) => {
     bounds.sort();
-    const ranges = bounds.slice(1).map((high, at) => ({ low: bounds[at], high }));
+    const ends = bounds.length % 2 === 0 ? bounds.slice(1) : [...bounds.slice(1), ABOVE_ALL_KEYS];
+    const ranges = ends.map((high, at) => ({ low: bounds[at], high }));
     const list = new RangeList();
     for (const range of ranges.toReversed()) list.insert(0, range);
     for (let at = 1; at < ranges.length; at += 2) expect(list.remove(at)).toBe(ranges.splice(at, 1)[0]);

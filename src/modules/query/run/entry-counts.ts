@@ -2,41 +2,62 @@
  * An index-only count: it takes entries, and remembered stretches of them, for their documents. An entry that follows a
  * candidate in the batch counts only when that candidate has been judged, because the step may end there. Any thread.
  */
-import { hasStringAt } from "../../../core/bytes/bytes.ts";
+import { byteString, hasStringAt } from "../../../core/bytes/bytes.ts";
 import { HEAD_BYTES, isOnlyEntry } from "../../../indexing/entry-format.ts";
-import { keyOf, type Row, type Stretch } from "../../../indexing/rows.ts";
-import { endOfValue, MISSING, WHOLE_BYTES_MAX } from "../../../indexing/value-format.ts";
+import type { Counter, KeyPlace, Range, Row, Stretch } from "../../../indexing/rows.ts";
+import { endOf, endOfValue, MISSING, WHOLE_BYTES_MAX } from "../../../indexing/value-format.ts";
 import type { StepMatches } from "./matches.ts";
 
-export class EntryCounts {
+/** The entries that share their values up to the one by which they are counted. */
+class Group implements Range {
+  readonly low: string;
+  readonly value: string;
+
+  constructor(low: string, value: string) {
+    this.low = low;
+    this.value = value;
+  }
+
+  /** Only long groups need it. */
+  get high(): string {
+    return endOf(this.low);
+  }
+}
+
+export class EntryCounts implements Counter {
+  readonly groupOf: Counter["groupOf"];
   /** The candidates in the batch. */
   batchCount = 0;
   readonly #found: StepMatches;
   /** The place of the group in an entry; −1 in a count without groups. */
   readonly #groupAt: number;
   readonly #waiting: { readonly group: string; readonly count: number; readonly batchCount: number }[] = [];
-  /** The values of the last entry up to its group, which its neighbours often share, and that group. */
-  #last: { readonly start: string; readonly group: string } | null = null;
+  /** The group of the last entry or stretch, which its neighbours often share. */
+  #last: Group | null = null;
 
   constructor(found: StepMatches, groupAt: number) {
     this.#found = found;
     this.#groupAt = groupAt;
+    this.groupOf = groupAt < 0 ? undefined : (entry) => this.#groupOf(entry);
   }
 
   /** Returns false if the value has to be read. With `isFirst`, the walk meets no other entry of the document. */
   takeEntry(entry: Row, isFirst: boolean): boolean {
-    const group = this.#groupAt < 0 ? (isFirst ? MISSING : null) : isOnlyEntry(entry) ? this.#groupOf(entry) : null;
-    if (group !== null) this.#add(group, 1);
-    return group !== null;
+    if (!(this.#groupAt < 0 ? isFirst : isOnlyEntry(entry))) return false;
+    const value = this.#groupAt < 0 ? MISSING : this.#groupOf(entry)?.value;
+    if (value !== undefined) this.#add(value, 1);
+    return value !== undefined;
   }
 
-  /** All entries of a stretch have the last group if both bounds begin with it. */
-  takeStretch({ low, high, count }: Stretch): boolean {
-    const last = this.#last;
-    const hasOneGroup =
-      last !== null && low.startsWith(last.start, HEAD_BYTES) && high.startsWith(last.start, HEAD_BYTES);
-    if (this.#groupAt >= 0 && !hasOneGroup) return false;
-    this.#add(last?.group ?? MISSING, count);
+  /** With groups, it takes a stretch that is empty or lies within one group. */
+  take({ low, high, count }: Stretch): boolean {
+    if (this.#groupAt < 0) this.#add(MISSING, count);
+    else if (count > 0) {
+      const last = this.#last;
+      const group = last !== null && low.startsWith(last.low) ? last : this.#groupAtStart(low);
+      if (group === null || !(high.startsWith(group.low) || high === group.high)) return false;
+      this.#add(group.value, count);
+    }
     return true;
   }
 
@@ -55,17 +76,19 @@ export class EntryCounts {
     else if (group !== MISSING) totals.addCount(group, count);
   }
 
-  /** Null if the entry has only the start of the value. */
-  #groupOf(entry: Row): string | null {
+  #groupOf({ keyMemory, keyStart, keyEnd }: KeyPlace): Group | null {
     const last = this.#last;
-    if (last !== null && hasStringAt(entry.keyMemory, entry.keyStart + HEAD_BYTES, entry.keyEnd, last.start))
-      return last.group;
-    const values = keyOf(entry, HEAD_BYTES);
-    let start = 0;
-    for (let passed = 0; passed < this.#groupAt; passed++) start = endOfValue(values, start);
-    const group = values.slice(start, endOfValue(values, start));
-    if (group.length > WHOLE_BYTES_MAX) return null;
-    this.#last = { start: values.slice(0, start + group.length), group };
-    return group;
+    if (last !== null && hasStringAt(keyMemory, keyStart, keyEnd, last.low)) return last;
+    return this.#groupAtStart(byteString(keyMemory, keyStart, keyEnd));
+  }
+
+  /** The group with which an entry or a bound begins. Null if that has only the start of the value. */
+  #groupAtStart(key: string): Group | null {
+    let start = HEAD_BYTES;
+    for (let passed = 0; passed < this.#groupAt; passed++) start = endOfValue(key, start);
+    const end = endOfValue(key, start);
+    if (end > key.length || end - start > WHOLE_BYTES_MAX) return null;
+    this.#last = new Group(key.slice(0, end), key.slice(start, end));
+    return this.#last;
   }
 }

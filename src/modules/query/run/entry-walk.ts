@@ -104,8 +104,8 @@ export class EntryWalk {
     this.#beginBatch();
     let entriesLeft = entriesMax;
     let unusedVisits = 0;
-    const take = this.#counts === null ? undefined : (stretch: Stretch) => this.#take(stretch);
-    const reached = walkStep(this.#rows, { space: "entries", ranges, isReverse, from, take }, budget, (entry) => {
+    const counter = this.#counts === null ? undefined : { take: this.#take.bind(this), groupOf: this.#counts.groupOf };
+    const reached = walkStep(this.#rows, { space: "entries", ranges, isReverse, from, counter }, budget, (entry) => {
       if (!this.#visit(entry) || --entriesLeft > 0) return;
       unusedVisits = budget.left;
       budget.left = 0;
@@ -152,7 +152,7 @@ export class EntryWalk {
 
   #take(stretch: Stretch): boolean {
     assert(this.#state === "gathering", "stretches are taken only between two look-ups");
-    if (!this.#counts!.takeStretch(stretch)) return false;
+    if (!this.#counts!.take(stretch)) return false;
     this.budget.left -= 1 / UNREAD_PER_VISIT;
     return true;
   }

@@ -6,14 +6,14 @@
 import { LentPage, PageBuffer } from "../../../core/bytes/page-buffer.ts";
 import { caught, EnvelopeError } from "../../../core/errors.ts";
 import { isUnready, type Progress, type Unready } from "../../../indexing/index-reads.ts";
-import type { FoundPage, QueryAnswer, QueryStep, Scope, StepAnswer } from "../../../indexing/query-types.ts";
+import type { FoundPage, QueryAnswer, QueryStep, StepAnswer } from "../../../indexing/query-types.ts";
 import { cursorsOf } from "../language/cursors.ts";
 import { PAGE_BYTES_MAX } from "../language/query.ts";
-import { conjunctsOf } from "../language/where.ts";
 import { beginsWithValues, nullEntries } from "../plan/nulls-last.ts";
 import type { PlannedQuery } from "../plan/planner.ts";
-import { signatureOfSource, type Walk } from "../plan/sources.ts";
+import { signatureOfSource } from "../plan/sources.ts";
 import { stepOf } from "./gathered.ts";
+import { takesAllJson } from "./key-scan.ts";
 import { keptAnswer } from "./query-step.ts";
 import { fingerprintOf, firstWasteMax, race } from "./race.ts";
 
@@ -49,7 +49,8 @@ export function firstSteps(
   const hasCompetitors = planned.competitorsOf(plans[0]!).length > 0;
   const nulls = source.kind === "nullsLast" ? nullEntries(source) : undefined;
   // Checking the syntax is a quarter of a loop over all values.
-  const isUnchecked = mayBeShort && local.parsesValues === true && takesAllJson(scan, scope) && !wanted.keysOnly;
+  const isUnchecked =
+    mayBeShort && local.parsesValues === true && !wanted.keysOnly && scan.kind === "keys" && takesAllJson(scan, scope);
   const { visitsMax } = local;
   const { sink } = stepOf(scan, query);
   const wasteMax = firstWasteMax(hasCompetitors);
@@ -110,10 +111,6 @@ function firstRounds(
 
 function hasFilledPage({ hits }: QueryAnswer, { scan, sink }: Pick<QueryStep, "scan" | "sink">): boolean {
   return sink.kind === "page" && hits.length === sink.limit && "sorted" in scan && scan.sorted === null;
-}
-
-function takesAllJson({ kind, filter }: Walk, { hashFields }: Scope): boolean {
-  return kind === "keys" && hashFields === null && conjunctsOf(filter).length === 0;
 }
 
 /** Whether the answer of a bucket's only shard needs no merge and no further step. */

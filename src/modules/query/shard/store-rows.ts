@@ -4,8 +4,10 @@ import { murmur3 } from "../../../core/bytes/murmur3.ts";
 import { COMPANIONS, companionId } from "../../../core/companions.ts";
 import { isAbove, MAX_STAMP, type Stamp, stampOf } from "../../../core/stamp.ts";
 import { isCountable, isOfMistyped } from "../../../indexing/entry-format.ts";
+import { borrowedDocument } from "../../../indexing/json-document.ts";
 import { BATCH_KEYS_MAX, type KeyBatch, type QueriedRows } from "../../../indexing/key-batch.ts";
 import {
+  type Counter,
   type HashFields,
   PASSED_PER_VISIT,
   type Range,
@@ -15,13 +17,14 @@ import {
   type Space,
   type Version,
   storedValue,
-  type TakeStretch,
 } from "../../../indexing/rows.ts";
 import { type FoundVersion, isVisible, VersionKind } from "../../../record/version.ts";
 import { type BatchedKey, LookUpBatch } from "../../../engine/lsm/look-up-batch.ts";
 import { storedPage } from "../../../shard/collection-versions.ts";
 import { GapWalk } from "../../../shard/store/key-gaps.ts";
-import type { CountedSpace, StretchWalk } from "../../../shard/store/stretches.ts";
+import { ABOVE_ALL_KEYS } from "../../../shard/store/range-list.ts";
+import { StretchWalk } from "../../../shard/store/stretch-walk.ts";
+import type { CountedSpace } from "../../../shard/store/stretches.ts";
 import type { VersionStore } from "../../../shard/store/version-store.ts";
 import { storedHash } from "../../../record/collections/stored-hash.ts";
 import { hasExpiredFields } from "../../../record/collections/field-expiry-format.ts";
@@ -35,6 +38,10 @@ const HASHES = new Uint32Array(BATCH_KEYS_MAX);
 const BATCHED = new Array<BatchedKey | null>(BATCH_KEYS_MAX).fill(null);
 
 type Visit = Parameters<Rows["walk"]>[3];
+
+function isDocument(bytes: Uint8Array, start: number, end: number): boolean {
+  return borrowedDocument({ bytes, start, end }) !== null;
+}
 
 /** How rows read a pinned moment. */
 export interface PastRows {
@@ -80,7 +87,7 @@ export class StoreRows implements QueriedRows {
     return this;
   }
 
-  /** Lets walks offer stretches. These do not know the keys of their documents, so the reader must want all keys. */
+  /** Lets walks offer stretches of entries. These do not know their documents' keys, so the reader must want all. */
   withStretches(): this {
     this.#offersStretches = true;
     return this;
@@ -147,20 +154,23 @@ export class StoreRows implements QueriedRows {
     return store.find(this.#bucket, bytes, keyStarts[at]!, ends[at + 1]!, HASHES[at]!) ? this.#ifVisible(store) : null;
   }
 
-  walk(space: Space, range: Range, isReverse: boolean, visit: Visit, take?: TakeStretch): boolean {
+  walk(space: Space, range: Range, isReverse: boolean, visit: Visit, counter?: Counter): boolean {
     const { undecided, stretches } = this.#store;
     const id = this.#idOf(space);
     undecided.checkBucket(id);
-    // Stretches describe all present entries.
-    if (space === "values" || this.#past !== null || this.#newerThan !== null)
-      return this.#walk(space, range, isReverse, visit, null);
-    const entries = { id, isCountable };
-    if (isOfMistyped(range)) return this.#walkMistyped(entries, range, isReverse, visit);
-    const isOffering = take !== undefined && this.#offersStretches && !isReverse;
-    const counted = isOffering ? stretches.follow(entries, range, this.#nowMs, take) : null;
-    const isComplete = this.#walk(space, range, isReverse, visit, counted);
-    counted?.end();
-    return isComplete;
+    // Stretches describe all present rows.
+    if (this.#past !== null || this.#newerThan !== null) return this.#walk(space, range, isReverse, visit, null);
+    const isOfKeys = space === "values";
+    const rows = { id, isCountable: isOfKeys ? isDocument : isCountable, takesNotes: isOfKeys };
+    if (!isOfKeys && isOfMistyped(range)) return this.#walkMistyped(rows, range, isReverse, visit);
+    const isOffering = counter !== undefined && !isReverse && (isOfKeys || this.#offersStretches);
+    if (!isOffering || !stretches.applyNotes(rows)) return this.#walk(space, range, isReverse, visit, null);
+    const bounds = { low: range.low, high: range.high || ABOVE_ALL_KEYS };
+    const counted = new StretchWalk(stretches, rows, bounds, this.#nowMs, counter);
+    const low = counted.lead();
+    if (low !== null) return this.#walk(space, { low, high: range.high }, false, visit, counted);
+    counted.end(null);
+    return true;
   }
 
   /** Each sorted page looks for mistyped documents, and most parts have none. So an empty range is remembered. */
@@ -191,7 +201,8 @@ export class StoreRows implements QueriedRows {
     const gaps = new GapWalk(store, bucket, { stamp: past?.moment ?? MAX_STAMP, nowMs }, newerThan === null);
     const deadPerVisit = past?.countsDead === true ? 1 : PASSED_PER_VISIT;
     gaps.begin(isReverse ? high : low, !isReverse);
-    for (let deadCount = 0; row.valid; ) {
+    let isTakenToEnd = false;
+    for (let deadCount = 0; row.valid && !isTakenToEnd; ) {
       if (past !== null && this.#differs(space, row, past)) {
         gaps.pass(EMPTY_BYTES, false);
         const then = this.get(space, row.key, 0);
@@ -203,20 +214,23 @@ export class StoreRows implements QueriedRows {
       const countedEnd = counted === null ? null : counted.reach(row);
       if (countedEnd !== null) {
         gaps.end();
-        row.seek(bytesOfString(countedEnd));
+        isTakenToEnd = countedEnd === (range.high || ABOVE_ALL_KEYS);
+        if (!isTakenToEnd) row.seek(bytesOfString(countedEnd));
         continue;
       }
       const isLive = isVisible(row.kind, row.expiryMs, nowMs);
       const gapEnd = gaps.pass(isLive ? EMPTY_BYTES : row.key, !isLive);
       deadCount = isLive ? 0 : deadCount + 1;
       if (isLive) row.locate();
-      if (isLive) counted?.pass(row);
-      if (deadCount % deadPerVisit === 0 && !visit(row, isLive)) break;
+      const isCountable = isLive && counted?.pass(row);
+      if (deadCount % deadPerVisit === 0 && !visit(row, isLive, isCountable)) break;
       if (gapEnd === null || deadPerVisit === 1) row.next();
       else row.seek(gapEnd);
     }
     gaps.end();
-    return !row.valid;
+    const isComplete = isTakenToEnd || !row.valid;
+    counted?.end(isComplete ? null : row);
+    return isComplete;
   }
 
   /** Whether the reader of a moment sees something else than the newest version of a key. */

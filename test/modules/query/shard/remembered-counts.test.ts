@@ -1,12 +1,12 @@
 /** Repeated counts of a database equal those of a model, and visit few entries. */
 import { expect, mock, spyOn, test } from "bun:test";
 import { is } from "../../../../src/client.ts";
-import { utf8 } from "../../../../src/core/bytes/bytes.ts";
+import { text, utf8 } from "../../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../../src/core/random.ts";
 import { parseDefinition } from "../../../../src/indexing/definition.ts";
 import { EntryWriter } from "../../../../src/modules/query/shard/entry-writer.ts";
 import { VersionKind } from "../../../../src/record/version.ts";
-import { StretchWalk } from "../../../../src/shard/store/stretches.ts";
+import { StretchWalk } from "../../../../src/shard/store/stretch-walk.ts";
 import { VersionStore } from "../../../../src/shard/store/version-store.ts";
 import { serve } from "../../../cli/import/served-database.ts";
 import { newSeed } from "../../../seed.ts";
@@ -35,16 +35,33 @@ async function visits(work: () => PromiseLike<unknown>): Promise<number> {
   return passed.mock.calls.length;
 }
 
-test("count and countBy visit only the edges of their ranges and groups when they are repeated", async () => {
+test("count and countBy visit no entry when they are repeated", async () => {
   await using db = await filled();
   expect(await visits(() => db.docs.find(ANY).count())).toBe(COUNT);
   await db.docs.put("a0", { n: 2 });
   // Only the expiry of this entry changes.
   await db.docs.put("b1", { n: 1 }, HOUR);
-  expect(await visits(async () => expect(await db.docs.find(ANY).count()).toBe(COUNT))).toBeLessThan(256);
+  expect(await visits(async () => expect(await db.docs.find(ANY).count()).toBe(COUNT))).toBe(0);
   const groups = async () => expect([...(await db.docs.find({}).countBy("n")).values()]).toEqual([999, 1000, 1001]);
-  expect(await visits(groups)).toBeLessThan(4 * 256);
+  expect(await visits(groups)).toBeLessThan(3 * 256);
+  expect(await visits(groups)).toBe(0);
   expect(await db.docs.find({ ...ANY, prefix: "a" }).count()).toBe(COUNT / 2);
+});
+
+test("a repeated count of a bucket visits no key, and counts only the JSON values under its prefix", async () => {
+  await using db = await filled();
+  const counts = async () => [await db.docs.find({}).count(), await db.docs.find({ prefix: "a1" }).count()];
+  expect(await counts()).toEqual([COUNT, 555]);
+  await counts();
+  await db.docs.put("a1x", 1);
+  await db.docs.put("a0", 2);
+  await db.docs.delete("b1");
+  await db.docs.delete("b3");
+  expect(await visits(async () => expect(await counts()).toEqual([COUNT - 1, 556]))).toBe(0);
+  const raw = db.server.database.bucket("docs", { codec: { encode: utf8, decode: text } });
+  await raw.put("a10", "no JSON");
+  await raw.put("a1y", "{");
+  expect(await counts()).toEqual([COUNT - 2, 555]);
 });
 
 test("counts agree with a model between writes, in steps of any size", async () => {
