@@ -96,7 +96,7 @@ export interface Ended {
 export class TestCluster {
   readonly directory: string;
   readonly clientPorts: readonly number[];
-  readonly #httpPorts: readonly number[];
+  readonly httpPorts: readonly number[];
   readonly #peerPorts: readonly number[];
   readonly #links: PeerLinks | null;
   readonly #shape: ClusterShape;
@@ -108,7 +108,7 @@ export class TestCluster {
     this.directory = mkdtempSync(join(shape.under ?? tmpdir(), "edb-cluster-"));
     this.#shape = shape;
     this.clientPorts = ports.slice(0, shape.nodes);
-    this.#httpPorts = ports.slice(shape.nodes, 2 * shape.nodes);
+    this.httpPorts = ports.slice(shape.nodes, 2 * shape.nodes);
     this.#peerPorts = ports.slice(2 * shape.nodes);
     this.#links = links;
     for (const [node, skewMs] of shape.clockSkewMs ?? []) this.setClock(node, skewMs);
@@ -254,7 +254,7 @@ export class TestCluster {
     try {
       const signal = AbortSignal.timeout(STATUS_MS_MAX);
       const { httpAuthority } = this.#shape;
-      const place = `127.0.0.1:${this.#httpPorts[node]}/status`;
+      const place = `127.0.0.1:${this.httpPorts[node]}/status`;
       const response = await (httpAuthority === undefined
         ? fetch(`http://${place}`, { signal })
         : fetch(`https://${place}`, { signal, tls: { ca: readFileSync(httpAuthority) } }));
@@ -305,7 +305,7 @@ export class TestCluster {
   #flags(node: number): string[] {
     return [
       ...["--id", `n${node + 1}`, "--data", this.dataOf(node), ...this.#membershipOf(node)],
-      ...["--client", `127.0.0.1:${this.clientPorts[node]}`, "--http", `127.0.0.1:${this.#httpPorts[node]}`],
+      ...["--client", `127.0.0.1:${this.clientPorts[node]}`, "--http", `127.0.0.1:${this.httpPorts[node]}`],
       ...(this.#shape.choosesShards === true ? [] : ["--shards", String(this.#shape.shards)]),
       ...(this.#shape.workers === undefined ? [] : ["--workers", String(this.#shape.workers)]),
       ...["--heartbeat-ms", String(HEARTBEAT_MS), "--election-ms", String(ELECTION_MS), "--log-level", "warn"],
@@ -324,7 +324,7 @@ export class TestCluster {
   }
 
   httpAddressOf(node: number): string {
-    return `127.0.0.1:${this.#httpPorts[node]}`;
+    return `127.0.0.1:${this.httpPorts[node]}`;
   }
 
   peerAddressOf(node: number): string {
