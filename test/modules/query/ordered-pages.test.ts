@@ -88,7 +88,7 @@ test("the list of the rows without a field does not walk the index of that field
   await using served = await tickets(1);
   const query = { where: { due: is({ exists: false }) }, ...BY_DUE, limit: 1 };
   const first = await served.bucket.find({ ...query, limit: 2 });
-  expect([keysOf(first), first.examined]).toEqual(["xy", 5]);
+  expect([keysOf(first), first.examined]).toEqual(["xy", 2]);
   const second = await served.bucket.find({ ...query, offset: 1 });
   expect(keysOf(await served.bucket.find({ ...query, before: second.previous }))).toBe("x");
 });

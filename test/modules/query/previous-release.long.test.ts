@@ -70,6 +70,12 @@ function wideCounts(bucket): Promise<number[]> {
   return Promise.all(WIDE_QUERIES.map((wide) => bucket.find({ ...wide, where: present.trusted(wide.where) }).count()));
 }
 
+/** Takes the found answer for each refused one. Indexes of the previous release do not serve `exists: false`. */
+function served(wanted, found) {
+  if (wanted === "NO_INDEX") return found;
+  return Array.isArray(wanted) ? wanted.map((one, at) => served(one, found?.[at])) : wanted;
+}
+
 function codeOf(cause): string {
   if (cause.code === undefined) throw cause;
   return cause.code;
@@ -145,7 +151,8 @@ test.skipIf(!hasRelease).each(ROWS)(
       const compare = async (way: string, writes, read) => {
         const [found, wanted] = await both((side) => side[way](writes, read).catch(codeOf));
         const asked = Bun.inspect({ way, query, offset, indexes: Object.keys(indexes) }, { depth: 6, compact: true });
-        expect(found, `seed ${seed}, round ${round}: ${asked}`).toEqual(wanted);
+        const expected = asked.includes("exists: false") ? served(wanted, found) : wanted;
+        expect(found, `seed ${seed}, round ${round}: ${asked}`).toEqual(expected);
         return wanted;
       };
       const way = random.pick(["embedded", "embedded", "guest", "transaction"]);

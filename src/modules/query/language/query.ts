@@ -56,6 +56,8 @@ export interface Request {
 export interface Query extends Request {
   readonly filter: Filter;
   readonly order: Order;
+  /** The first field of an order that a plain count has dropped, because it keeps all matches; otherwise null. */
+  readonly ignoredOrder: Field | null;
   /** The signature of the cursor; null without one. */
   readonly signature: string | null;
   /** The query may read all keys. */
@@ -107,7 +109,7 @@ export function parseQuery(all: readonly IndexDefinition[], given: unknown, term
   const filterWith = (searchable: readonly Field[]): Filter => parseWhere(options["where"], fieldOf, searchable);
   const filter = filterWith(fieldsWith(covering, isSearchable));
   if (hashFields !== null && hasSearch(filter)) throw invalidArgument("search reads JSON values, not hashes");
-  const { order, isOptional } = neededOrder(options, named, filter, terms.total);
+  const { order, isOptional, ignoredOrder } = neededOrder(options, named, filter, terms.total);
   const { after = null, before = null } = options;
   if (after !== null && before !== null) throw invalidArgument("after and before exclude each other");
   const cursor = after === null && before === null ? null : parseCursor(after ?? before);
@@ -119,6 +121,7 @@ export function parseQuery(all: readonly IndexDefinition[], given: unknown, term
     wanted: terms.total ? wantedTotals(terms.total, named, options) : wantedPage(options, terms, cursor !== null),
     filter,
     order,
+    ignoredOrder,
     signature: cursor?.signature ?? null,
     // Without conditions and an order, a scan of the keys reads only what it returns.
     mayScan: (flagOf(options, "scan") || (isOptional && conjunctsOf(filter).length === 0)) && !order.isRanked,
@@ -143,17 +146,19 @@ function neededOrder(
   named: IndexDefinition | undefined,
   filter: Filter,
   total: AskedTotal | undefined,
-): { order: Order; isOptional: boolean } {
+): Pick<Query, "order" | "ignoredOrder"> & { isOptional: boolean } {
   const context = { filter, fieldOf: (name: string) => fieldNamed(named, name) };
   const asked = orderOf(options, context);
   // Only an order that leaves matches out changes a total.
   const keepsAll = flagOf(options, "includeMissing", true) && !asked.fields.some((one) => one.dropsMistyped);
   const isIgnored = total !== undefined && (asked.isRanked === true || (keepsAll && asked.fields.length > 0));
   const order = isIgnored ? NO_ORDER : asked;
-  if (total?.function !== "count" || total.by === null || order.fields.length > 0)
-    return { order, isOptional: order.fields.length === 0 };
+  const isCount = total?.function === "count";
+  const ignoredOrder = isIgnored && isCount && total.by === null ? (asked.fields[0]?.field ?? null) : null;
+  if (!isCount || total.by === null || order.fields.length > 0)
+    return { order, ignoredOrder, isOptional: order.fields.length === 0 };
   // A value without the field is in no group, so an index that sorts by the field can list all groups.
-  return { order: orderOf({ orderBy: total.by, includeMissing: false }, context), isOptional: isIgnored };
+  return { order: orderOf({ orderBy: total.by, includeMissing: false }, context), ignoredOrder, isOptional: isIgnored };
 }
 
 function wantedPage(options: Options, terms: QueryTerms, hasCursor: boolean): WantedPage {

@@ -12,7 +12,7 @@ import { cutInterval } from "../../../indexing/value-format.ts";
 import { NO_ORDER } from "../language/order.ts";
 import type { Query } from "../language/query.ts";
 import { isSameField } from "../language/where.ts";
-import { foldedFilter, groupedBy, type IndexPlan, plansOn } from "./index-plan.ts";
+import { foldedFilter, groupedBy, type IndexPlan, plansOn, plansOnMissing } from "./index-plan.ts";
 import { type Plan, signatureOfSource, sortedFieldsOf } from "./sources.ts";
 
 const COMPETITORS_MAX = 3;
@@ -65,6 +65,7 @@ function inOrderOf(first: IndexPlan, query: Query): IndexPlan[] {
     // A sort reads all matches, so posting lists serve it better than a walk.
     return { ...plan, scan, source: plan.lists ? { ...plan.lists, scan: { ...plan.lists.scan, sorted } } : scan };
   });
+  sorting.push(...plansOnMissing(query, sorted).filter(({ index }) => index !== first.index));
   const mayMerge = query.wanted.kind === "page" && query.order.fields.length > 0 && isComplete(first, query);
   const merging = mayMerge ? mergingPlans(first, plain, sorted) : [];
   // The scores prefer conditions, and must not crowd out every plan with the order.

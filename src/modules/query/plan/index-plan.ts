@@ -3,7 +3,7 @@
  * Equalities on the leading fields and a range on the next one give the ranges of the scan. Any thread.
  */
 import { assert } from "../../../core/assert.ts";
-import { type Field, hasWords, type IndexDefinition, isOrdered } from "../../../indexing/definition.ts";
+import { type Field, hasWords, type IndexDefinition, isOrdered, mayListMissing } from "../../../indexing/definition.ts";
 import { type IndexPart, mistypedMark, partsOf, tagOf } from "../../../indexing/entry-format.ts";
 import type { Filter, MergeScan, OrderField, RangeScan } from "../../../indexing/query-types.ts";
 import { type Range, rangeOfPrefix } from "../../../indexing/rows.ts";
@@ -11,8 +11,16 @@ import { type Marks, marksOf } from "../../../indexing/search-words.ts";
 import { cutInterval, intervalOf, MISSING, unionOf } from "../../../indexing/value-format.ts";
 import { conditionOn } from "../language/order.ts";
 import { fieldsWith, type Query } from "../language/query.ts";
-import { conjunctsOf, isSameField, isUnindexable, withFoldedConditions, withJoinedTerms } from "../language/where.ts";
+import {
+  conjunctsOf,
+  isSameField,
+  isUnindexable,
+  rulesOut,
+  withFoldedConditions,
+  withJoinedTerms,
+} from "../language/where.ts";
 import { meetsTextsOnce, type SearchTerm, termBytesOf } from "../text/posting-lists.ts";
+import { missingScan } from "./nulls-last.ts";
 import type { NullsLast, Plan, PostingLists } from "./sources.ts";
 
 /** No condition lists more values than this, so the first field of a part can always be used. */
@@ -21,6 +29,8 @@ const RANGES_MAX = 10_000;
 const TERMS_MAX = 8;
 /** Of a plan that finds at most one document for each of its ranges. */
 export const SINGLE_SCORE = 100;
+/** As much as one range. */
+const MISSING_SCORE = 4;
 
 /** A plan, with the facts by which it is compared with others. */
 export interface IndexPlan extends Plan {
@@ -75,6 +85,42 @@ export function plansOn(
     }
   }
   return plans.length > 1 ? plans.sort((a, b) => b.score - a.score) : plans;
+}
+
+/**
+ * The plans for `exists: false` on the first field of an index. They sort their matches by `sorted`, and then by key,
+ * as a scan of the keys does.
+ */
+export function plansOnMissing({ covering, filter, scope }: Query, sorted: readonly OrderField[]): IndexPlan[] {
+  return covering.flatMap((index): IndexPlan | [] => {
+    const field = index.listsMissing ? ruledOutField(index, filter) : null;
+    if (field === null) return [];
+    const scan = missingScan(
+      partsOf(index)[0]!.head,
+      field,
+      { filter, sorted: sorted.length > 0 ? sorted : null },
+      scope,
+    );
+    const source = scan.sorted === null ? ({ kind: "missing", scan } as const) : scan;
+    return {
+      source,
+      index,
+      scan,
+      score: MISSING_SCORE,
+      restrictedCount: 1,
+      orderedCount: 0,
+      walksWords: false,
+      lists: null,
+    };
+  });
+}
+
+/** The first field of the index, if the filter has `exists: false` on it. Case does not matter for that. */
+export function ruledOutField(index: IndexDefinition, filter: Filter): Field | null {
+  if (!mayListMissing(index)) return null;
+  const { path, folds, separator } = partsOf(index)[0]!.fields[0]!;
+  const fields = [undefined, folds].map((one): Field => ({ path, type: "any", folds: one, separator }));
+  return fields.find((field) => rulesOut(filter, field)) ?? null;
 }
 
 /** The filter with the further conditions that let the fields that ignore case serve it. */
@@ -269,7 +315,8 @@ function inOrder(
     mistyped.push({ range: rangeOfPrefix(head + mistypedMark(at)), sorted: own });
   }
   const scan = isMerge ? { ...given, walked, mistyped, sorted: sorted! } : { ...given, walked, mistyped };
-  return needsNulls ? { kind: "nullsLast", scan, at: first, absent, dropsMistyped } : scan;
+  const listsMissing = index.listsMissing === true;
+  return needsNulls ? { kind: "nullsLast", scan, at: first, absent, dropsMistyped, listsMissing } : scan;
 }
 
 /** Restricts the leading fields to points, and at most one more to ranges. */

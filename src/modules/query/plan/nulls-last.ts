@@ -1,14 +1,14 @@
 /**
  * The documents without the first field of an order come last. If the ranges of a scan do not list them, a second scan
- * does. For a later field of an index, it walks the entries with MISSING. For the first field there are none, so it
+ * does: it walks the entries with MISSING. An index without `listsMissing` has none for its first field, so then it
  * walks the keys. Any thread.
  */
 import { assert } from "../../../core/assert.ts";
 import type { Field } from "../../../indexing/definition.ts";
-import { HEAD_BYTES } from "../../../indexing/entry-format.ts";
-import type { Scope } from "../../../indexing/query-types.ts";
+import { HEAD_BYTES, mistypedMark } from "../../../indexing/entry-format.ts";
+import type { Filter, OrderField, RangeScan, Scope } from "../../../indexing/query-types.ts";
 import { type Range, rangeOfPrefix } from "../../../indexing/rows.ts";
-import { MISSING } from "../../../indexing/value-format.ts";
+import { endOf, MISSING } from "../../../indexing/value-format.ts";
 import { comesBefore, sortKeyOf } from "../language/filter.ts";
 import type { Request } from "../language/query.ts";
 import { conjunctsOf, lacking, rulesOut } from "../language/where.ts";
@@ -23,6 +23,11 @@ export interface MappedScan {
   readonly shown: ((position: string) => string) | null;
   /** Set if the scan walks the keys for the documents without this field. */
   readonly lacking?: Field;
+}
+
+interface Lacking {
+  readonly filter: Filter;
+  readonly sorted: readonly OrderField[] | null;
 }
 
 export function unmapped(scan: Walk): MappedScan {
@@ -55,9 +60,27 @@ export function beginsWithValues(source: NullsLast, { scope, after }: Request): 
   return !scope.isBackward && after?.startsWith(nullsStart(source)) !== true && !areAllNulls(source);
 }
 
-/** The entries of the documents without the field; null if the keys have to be walked. */
+/** The entries of the documents without the field; null unless one range has them all. */
 export function nullEntries(source: NullsLast): Range | null {
-  return source.at === 0 ? null : rangeOfPrefix(source.scan.head + leadingValues(source) + MISSING);
+  const areListed = source.at > 0 || (source.listsMissing && lackedField(source).type === "any");
+  return areListed ? rangeOfPrefix(source.scan.head + leadingValues(source) + MISSING) : null;
+}
+
+/**
+ * Walks the entries of the documents without the first field of a part. The filter rules out the field. If that has a
+ * type, documents with another type lack it too.
+ */
+export function missingScan(head: string, field: Field, { filter, sorted }: Lacking, scope: Scope): RangeScan {
+  const start = head + MISSING;
+  const ranges = keyRanges(scope).map(({ low, high }) => ({
+    low: start + low,
+    high: high ? start + high : endOf(start),
+  }));
+  const walked = [{ field, intervals: null, absent: MISSING }];
+  const mistyped =
+    field.type === "any" ? [] : [{ range: rangeOfPrefix(head + mistypedMark(0)), sorted: sorted ?? walked }];
+  const isExact = conjunctsOf(filter).every((one) => rulesOut(one, field));
+  return { kind: "ranges", head, ranges, filter, sorted, walked, isExact, marks: null, groupAt: -1, mistyped };
 }
 
 /** The ranges of the keys that a query may find. The excluded keys are the last of those with its prefix. */
@@ -82,19 +105,27 @@ function leadingValues({ scan: { ranges } }: NullsLast): string {
   return ranges[0]!.low.slice(HEAD_BYTES, -1);
 }
 
+/** The nulls have no value in this field. */
+function lackedField({ scan, at, dropsMistyped }: NullsLast): Field {
+  const { field } = sortedFieldsOf(scan)[at]!;
+  return dropsMistyped ? { ...field, type: "any" } : field;
+}
+
 function nullsScan(source: NullsLast, scope: Scope, start: string): MappedScan {
-  const { scan, at, dropsMistyped } = source;
+  const { scan, at, listsMissing } = source;
   const order = sortedFieldsOf(source);
   const { field, isLastIfAbsent } = order[at]!;
-  const lacked: Field = dropsMistyped ? { ...field, type: "any" } : field;
+  const lacked = lackedField(source);
   const filter = { kind: "all", of: [lacking(lacked), ...conjunctsOf(scan.filter)] } as const;
-  const entries = nullEntries(source);
-  if (entries !== null) {
+  if (at > 0) {
+    const entries = nullEntries(source)!;
     assert(scan.kind === "ranges", "a merge by a later field meets the entries with MISSING by itself");
     const walked = scan.walked.with(at, { field, intervals: null, absent: MISSING });
     return mapped({ ...scan, filter, ranges: [entries], walked, mistyped: [] }, entries.low.slice(HEAD_BYTES), start);
   }
   const sorted = isLastIfAbsent || order.length === 1 ? null : order;
+  if (listsMissing)
+    return mapped(missingScan(scan.head, lacked, { filter, sorted }, scope), sorted === null ? MISSING : start, start);
   const keys = { kind: "keys", head: "", ranges: keyRanges(scope), filter, sorted } as const;
   return { ...mapped(keys, sorted === null ? "" : start, start), lacking: lacked };
 }

@@ -1,17 +1,21 @@
 /** Writes the plans of a query as short text, for `explain`. Any thread. */
 import { quoted } from "../../../core/given-options.ts";
-import type { Filter, OrderField, Scope } from "../../../indexing/query-types.ts";
-import { cutInterval } from "../../../indexing/value-format.ts";
+import { type Field, type IndexDefinition, mayListMissing } from "../../../indexing/definition.ts";
+import type { Filter, MergeScan, OrderField, RangeScan, Scope } from "../../../indexing/query-types.ts";
+import { cutInterval, MISSING } from "../../../indexing/value-format.ts";
 import { takesHighest } from "../language/filter.ts";
-import { conjunctsOf } from "../language/where.ts";
+import type { Query } from "../language/query.ts";
+import { conjunctsOf, rulesOut } from "../language/where.ts";
 import { bytesText, conditionText, fieldText, filterText, listText } from "./filter-text.ts";
+import { ruledOutField } from "./index-plan.ts";
 import type { PlannedQuery } from "./planner.ts";
 import { type Plan, type Source, scanOf, sortedFieldsOf } from "./sources.ts";
 
 const LINE_LENGTH_MAX = 500;
 
 /** The plan that a page begins with, those that race it, and the one that answers while its index is not ready. */
-export function explanationOf({ query: { scope }, plans, competitorsOf }: PlannedQuery): string {
+export function explanationOf({ query, plans, competitorsOf }: PlannedQuery): string {
+  const { scope } = query;
   const [first, spare] = plans as readonly [Plan, Plan?];
   const racing = competitorsOf(first);
   const isNew = spare !== undefined && !racing.some(({ index }) => index === spare.index);
@@ -19,7 +23,22 @@ export function explanationOf({ query: { scope }, plans, competitorsOf }: Planne
     planText("", first, scope),
     ...racing.map((one) => planText("racing with it: ", one, scope)),
     ...(isNew ? [planText("until that index is ready: ", spare, scope)] : []),
+    ...replacementText(query, first),
   ].join("\n");
+}
+
+/** Names an index from before the entries for missing values, if the plan scans the keys for lack of them. */
+function replacementText({ covering, filter }: Query, { source, index }: Plan): string[] {
+  const isWanted = (one: IndexDefinition): boolean =>
+    source.kind === "keys" ? ruledOutField(one, filter) !== null : one === index && scansForNulls(source);
+  const older = covering.find((one) => !one.listsMissing && mayListMissing(one) && isWanted(one));
+  if (older === undefined) return [];
+  const gain = "A replacement would list them, and save the scan of the keys";
+  return [`the index ${quoted(older.name)} is too old to list the values without its first field. ${gain}`];
+}
+
+function scansForNulls(source: Source): boolean {
+  return source.kind === "nullsLast" && source.at === 0 && !source.listsMissing;
 }
 
 function planText(role: string, plan: Plan, scope: Scope): string {
@@ -43,9 +62,16 @@ function cut(line: string): string {
   return (line.length > LINE_LENGTH_MAX ? `${line.slice(0, LINE_LENGTH_MAX)}…` : line).toWellFormed();
 }
 
+/** Null unless the scan walks the entries for a missing first field. */
+function lackedIn({ walked: [first] }: RangeScan | MergeScan): Field | null {
+  return first?.absent === MISSING ? first.field : null;
+}
+
 function rangesText(source: Source): string | null {
   const scan = scanOf(source);
   if (scan.kind === "keys") return null;
+  const lacked = lackedIn(scan);
+  if (lacked !== null) return `values without ${fieldText(lacked)}`;
   const bounded = scan.walked.flatMap(({ field, intervals }) => (intervals ? conditionText(field, intervals) : []));
   const lists = "terms" in source && source.terms.length > 1 ? ", intersected with the entries of the other terms" : "";
   return (bounded.join(", ") || "all entries") + lists;
@@ -56,10 +82,12 @@ function testedConditions(source: Source): readonly Filter[] {
   const scan = scanOf(source);
   if (scan.kind === "keys") return conjunctsOf(scan.filter);
   const listed = "terms" in source ? source.terms.flatMap(({ conditions }) => conditions) : [];
+  const lacked = lackedIn(scan);
   const isProven = (one: Filter): boolean =>
-    one.kind === "within" &&
-    scan.walked.some(({ intervals }) => intervals === one.intervals) &&
-    one.intervals.every((interval) => cutInterval(interval) === interval);
+    one.kind === "within"
+      ? scan.walked.some(({ intervals }) => intervals === one.intervals) &&
+        one.intervals.every((interval) => cutInterval(interval) === interval)
+      : lacked !== null && rulesOut(one, lacked);
   return scan.isExact ? [] : conjunctsOf(scan.filter).filter((one, at) => !isProven(one) && !listed.includes(at));
 }
 
@@ -77,7 +105,7 @@ function orderText(source: Source, scope: Scope): string {
 function nullsText(source: Source): string | null {
   if (source.kind !== "nullsLast") return null;
   const field = fieldText(sortedFieldsOf(source)[source.at]!.field);
-  return `values without ${field}, from ${source.at === 0 ? "a scan of the keys" : "the same index"}`;
+  return `values without ${field}, from ${scansForNulls(source) ? "a scan of the keys" : "the same index"}`;
 }
 
 function valuesText(source: Source, hasTests: boolean): string {

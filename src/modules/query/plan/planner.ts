@@ -4,11 +4,13 @@
  */
 import { invalidArgument } from "../../../core/errors.ts";
 import type { IndexDefinition } from "../../../indexing/definition.ts";
+import { ABOVE_ALL } from "../../../indexing/value-format.ts";
 import { hasSearch } from "../language/filter.ts";
 import { NO_ORDER } from "../language/order.ts";
 import { fieldsWith, parseQuery, type Query, type QueryTerms } from "../language/query.ts";
+import { conjunctsOf } from "../language/where.ts";
 import { competitorsOf } from "./competitors.ts";
-import { foldedFilter, type IndexPlan, plansOn, SINGLE_SCORE } from "./index-plan.ts";
+import { foldedFilter, type IndexPlan, plansOn, plansOnMissing, SINGLE_SCORE } from "./index-plan.ts";
 import { noPlan, requireRanked } from "./no-plan.ts";
 import { keyRanges } from "./nulls-last.ts";
 import { type Plan, signatureOfSource } from "./sources.ts";
@@ -31,7 +33,11 @@ export function planQuery(all: readonly IndexDefinition[], given: unknown, terms
   // An index that only gives the order soon fills a page if the search has many matches.
   if (order.fields.length > 0 && !mayScan && !query.namesIndex && own.some(({ walksWords }) => walksWords))
     own.push(...plansOn(covering, { ...query, mayScan: true }).filter(({ restrictedCount }) => restrictedCount === 0));
-  const candidates = [...own, ...plansOnOlderWords(query), ...(mayScan ? [scanPlan(query)] : [])];
+  // These have the order of the scan and come just before it, so they change no page of another plan.
+  const missing = order.isRanked ? [] : plansOnMissing(query, order.fields);
+  const counting = plansOnIgnoredOrder(query);
+  const scans = mayScan ? [scanPlan(query)] : [];
+  const candidates = [...own, ...plansOnOlderWords(query), ...missing, ...counting, ...scans];
   if (candidates.length === 0) throw refusalOf(query);
   const fits = ({ source }: Plan): boolean => signature === null || signature === signatureOfSource(source, scope);
   const plans = candidates.filter(fits);
@@ -40,7 +46,10 @@ export function planQuery(all: readonly IndexDefinition[], given: unknown, terms
     query,
     plans,
     competitorsOf(plan: Plan): readonly Plan[] {
-      const first = own.find((one) => one === plan);
+      // An index has several entries for an array, and also those of keys that the query does not cover.
+      if (counting.includes(plan)) return scans;
+      const isPlan = (one: Plan): boolean => one === plan;
+      const first = own.find(isPlan) ?? missing.find(isPlan);
       return first === undefined ? [] : competitorsOf(first, query, () => own.filter(fits));
     },
   };
@@ -65,6 +74,15 @@ function plansOnOlderWords(query: Query): IndexPlan[] {
   const { filter, covering } = query;
   if (!hasSearch(filter, "searchable") || fieldsWith(covering, ({ type }) => type === "words").length === 0) return [];
   return plansOn(covering, { ...query, filter: query.filterWith([]) }).filter(({ walksWords }) => walksWords);
+}
+
+/** A count of all documents ignores its order. But an index of that order has them all, if it lists missing values. */
+function plansOnIgnoredOrder(query: Query): Plan[] {
+  const { ignoredOrder, filter, covering, signature } = query;
+  if (ignoredOrder === null || conjunctsOf(filter).length > 0 || signature !== null) return [];
+  const first = { field: { ...ignoredOrder, type: "any" }, intervals: null, absent: ABOVE_ALL } as const;
+  const listing = covering.filter(({ listsMissing }) => listsMissing);
+  return plansOn(listing, { ...query, order: { ...NO_ORDER, fields: [first] }, mayScan: false }).slice(0, 1);
 }
 
 function scanPlan({ filter, order, scope }: Query): Plan {

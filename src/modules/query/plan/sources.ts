@@ -14,7 +14,7 @@ export interface Plan {
   readonly index: IndexDefinition | null;
 }
 
-export type Source = KeyScan | RangeScan | MergeScan | NullsLast | PostingLists | RankedLists | Prefixed;
+export type Source = KeyScan | RangeScan | MergeScan | NullsLast | Missing | PostingLists | RankedLists | Prefixed;
 
 export type Walk = KeyScan | RangeScan | MergeScan;
 
@@ -26,6 +26,14 @@ export interface NullsLast {
   /** As in the field of the order. */
   readonly absent: string;
   readonly dropsMistyped: boolean;
+  /** As in the definition of the index. */
+  readonly listsMissing: boolean;
+}
+
+/** The documents without the first field of an index, in the order and with the positions of a scan of the keys. */
+export interface Missing {
+  readonly kind: "missing";
+  readonly scan: RangeScan;
 }
 
 /** The result of the scan, from the intersection of the posting lists of its search. */
@@ -68,6 +76,8 @@ export function sortedFieldsOf(source: Source): readonly OrderField[] {
       const isLastIfAbsent = order[at]!.isLastIfAbsent === true || (at === 0 && scan.sorted === null);
       return order.with(at, { ...order[at]!, absent, isLastIfAbsent });
     }
+    case "missing":
+      return [];
     case "lists":
     case "ranked":
       return sortedFieldsOf(source.scan);

@@ -1,8 +1,9 @@
 /** Runs the source of a plan over shards, into a page or totals. It yields the steps that it needs next. Any thread. */
 import { assert, unreachable } from "../../../core/assert.ts";
 import type { Rounds } from "../../../indexing/query-types.ts";
+import { MISSING } from "../../../indexing/value-format.ts";
 import type { Request, WantedPage } from "../language/query.ts";
-import { type MappedScan, sequenceOf, unmapped } from "../plan/nulls-last.ts";
+import { type MappedScan, mapped, sequenceOf, unmapped } from "../plan/nulls-last.ts";
 import type { Prefixed, Source } from "../plan/sources.ts";
 import { type Covered, Gathered, type Page } from "./gathered.ts";
 import { listedPage, rankedPage } from "./listed-page.ts";
@@ -47,6 +48,8 @@ function* pageOf(source: Source, shards: readonly number[], request: Request): R
       return yield* runSequence([unmapped(source)], shards, request);
     case "nullsLast":
       return yield* runSequence(sequenceOf(source, request), shards, request);
+    case "missing":
+      return yield* runSequence([mapped(source.scan, MISSING, "")], shards, request);
     case "lists":
       return (yield* listedPage(source, shards, request)) ?? (yield* pageOf(source.scan, shards, request));
     case "ranked":
