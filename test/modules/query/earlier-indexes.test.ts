@@ -4,6 +4,7 @@ import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { corruption } from "../../../src/core/errors.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { partsOf } from "../../../src/indexing/entry-format.ts";
+import { coveringOf } from "../../../src/modules/query/plan/covering.ts";
 import { planQuery } from "../../../src/modules/query/plan/planner.ts";
 import { ALL_KEYS, counting } from "./memory-runs.ts";
 import { EntryWriter } from "../../../src/modules/query/shard/entry-writer.ts";
@@ -28,7 +29,7 @@ test("a sorted query walks no mistyped documents in an index without their entri
 
 test("countBy does not take the entries of an index from before 0.2.0 for all values", () => {
   const plans = NUMBERS.map((index) => planQuery([index], {}, counting("n")).plans[0]);
-  expect(plans.map(({ scan }) => scan.groupAt)).toEqual([0, -1]);
+  expect(plans.map(({ scan, index }) => coveringOf(scan, index).held.length)).toEqual([1, 0]);
 });
 
 test("a write over a damaged value adds no mark of stale entries to an index from before those marks", () => {

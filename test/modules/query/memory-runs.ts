@@ -1,5 +1,6 @@
 /** Runs planned queries over shards in memory (memory-rows.ts). Steps pass through JSON, as they do between threads. */
 import { byteString } from "../../../src/core/bytes/bytes.ts";
+import { numberIn } from "../../../src/indexing/entry-format.ts";
 import { newAnswer, newStep, oldAnswer, oldStep } from "../../../src/modules/query/run/previous-release.ts";
 import { keptAnswer, queryStep } from "../../../src/modules/query/run/query-step.ts";
 import { race } from "../../../src/modules/query/run/race.ts";
@@ -19,9 +20,11 @@ export function raced(shards, planned, how = {}) {
   const { visitsMax = 1000, wasteMax = Infinity, asOld = false, change = (answer) => answer } = how;
   const answerOf = (rows, step) => {
     rows.timelyVisits = visitsMax === "slow" ? 4 : Infinity;
-    if (!asOld) return keptAnswer(queryStep(rows, sent(step), true));
+    const defined = rows.indexes.find(({ number }) => number === numberIn(step.scan.head));
+    const index = defined ? { ...defined, marksStale: true } : null;
+    if (!asOld) return keptAnswer(queryStep(rows, sent(step), index));
     const arrived = newStep(sent(oldStep(step)));
-    return newAnswer(oldAnswer(keptAnswer(queryStep(rows, arrived, true)), arrived), step);
+    return newAnswer(oldAnswer(keptAnswer(queryStep(rows, arrived, index)), arrived), step);
   };
   const running = race(planned, [...shards.keys()]);
   let next = running.next([]);

@@ -21,7 +21,7 @@ function newRows(): WrittenRows {
 
 function step(n: number, rows = newRows()) {
   const { query, plans } = planQuery([INDEX], { where: { n } }, { readable: [""] });
-  return queryStep(rows, { ...stepOf(plans[0].source, query), visitsMax: 1000, wasteMax: 1000 }, true);
+  return queryStep(rows, { ...stepOf(plans[0].source, query), visitsMax: 1000, wasteMax: 1000 }, plans[0].index);
 }
 
 const keysOf = (answer): string[] => keptAnswer(answer).hits.map(({ key }) => text(key));

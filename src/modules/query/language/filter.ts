@@ -2,7 +2,7 @@
 import { unreachable } from "../../../core/assert.ts";
 import { hasStringAt } from "../../../core/bytes/bytes.ts";
 import { type Field, hasWords } from "../../../indexing/definition.ts";
-import type { Document } from "../../../indexing/json-document.ts";
+import type { QueriedDocument } from "../../../indexing/json-document.ts";
 import type { Filter, OrderField, Scope, Within } from "../../../indexing/query-types.ts";
 import type { Row } from "../../../indexing/rows.ts";
 import { cutValue, type Interval, isWithin, stringBytesOf, TAGS, unionOf } from "../../../indexing/value-format.ts";
@@ -14,7 +14,7 @@ export function within(field: Field, intervals: readonly Interval[]): Within {
 }
 
 /** Whether a document matches. Throws TOO_LARGE. */
-export type Test = (document: Document) => boolean;
+export type Test = (document: QueriedDocument) => boolean;
 
 export function testOf(filter: Filter): Test {
   switch (filter.kind) {
@@ -49,7 +49,7 @@ export function testOf(filter: Filter): Test {
 /**
  * The values by which a document is sorted, or null if it is left out. With the key after them they are its *position*.
  */
-export function sortedBy(order: readonly OrderField[], isReverse: boolean, document: Document): string | null {
+export function sortedBy(order: readonly OrderField[], isReverse: boolean, document: QueriedDocument): string | null {
   let values = "";
   for (const one of order) {
     const value = valueIn(one, isReverse, document);
@@ -61,7 +61,11 @@ export function sortedBy(order: readonly OrderField[], isReverse: boolean, docum
 }
 
 /** The values of the one entry at which a walk takes the document; null if it has none. */
-export function firstEntryOf(walked: readonly OrderField[], isReverse: boolean, document: Document): string | null {
+export function firstEntryOf(
+  walked: readonly OrderField[],
+  isReverse: boolean,
+  document: QueriedDocument,
+): string | null {
   let values = "";
   for (const one of walked) {
     const value = valueIn(one, isReverse, document);
@@ -71,7 +75,7 @@ export function firstEntryOf(walked: readonly OrderField[], isReverse: boolean, 
   return values;
 }
 
-function valueIn(ordered: OrderField, isReverse: boolean, document: Document): string | null {
+function valueIn(ordered: OrderField, isReverse: boolean, document: QueriedDocument): string | null {
   const { field, intervals, absent, exceptTag, isOpposed = false } = ordered;
   let first: string | null = null;
   for (const value of document.valuesOf(field)) {

@@ -60,8 +60,7 @@ function inOrderOf(first: IndexPlan, query: Query): IndexPlan[] {
   const sorted = sortedFieldsOf(first.source);
   const plain = { ...query, filter: foldedFilter(first.scan.filter, query.covering), mayScan: false };
   const sorting = plansOn(query.covering, { ...plain, order: NO_ORDER }).map((plan): IndexPlan => {
-    // Entries cannot tell whether the order leaves a match out, so none is counted without its value.
-    const scan = { ...plan.scan, sorted, groupAt: -1 };
+    const scan = { ...plan.scan, sorted };
     // A sort reads all matches, so posting lists serve it better than a walk.
     return { ...plan, scan, source: plan.lists ? { ...plan.lists, scan: { ...plan.lists.scan, sorted } } : scan };
   });

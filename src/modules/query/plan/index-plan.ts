@@ -190,9 +190,8 @@ function scanOn(part: IndexPart, query: Query, mergedMax: number): IndexPlan | n
   const sorted = isInOrder ? null : order.fields;
   // The range of the only condition needs no marks.
   const marks = conditionCount === 1 && usedCount === 1 ? null : marksFor(fields, filter);
-  const groupAt = isExact ? groupPlace(part, query, isInOrder) : -1;
   // biome-ignore format: a list
-  let scan: RangeScan | MergeScan = { kind: "ranges", head, ranges, filter, sorted, walked, isExact, marks, groupAt, mistyped: [] };
+  let scan: RangeScan | MergeScan = { kind: "ranges", head, ranges, filter, sorted, walked, isExact, marks, mistyped: [] };
   const fieldCount = mergedField < 0 ? 0 : mergedCount(part, order.fields.slice(0, mergedMax), walk);
   if (fieldCount > 0) {
     // A total must meet each entry once, so it cannot turn round for the keys of an opposed field.
@@ -253,17 +252,6 @@ function marksFor(fields: readonly Field[], filter: Filter): Marks | null {
     if (one.kind === "within" && isSameField(one.field, field) && one.intervals.length === 1)
       starts.push(one.intervals[0]!.low);
   return starts.length === 0 ? null : marksOf(starts);
-}
-
-/**
- * The `groupAt` of an exact scan. An older index does not tell that a document has further values of another type. An
- * order by another field, which the entries do not give, may still leave a match out.
- */
-function groupPlace({ index, fields }: IndexPart, query: Query, isInOrder: boolean): number {
-  const by = groupedBy(query);
-  const sorted = query.order.fields;
-  if (by === null || !index.listsStrays || sorted.length !== 1) return -1;
-  return isInOrder || isSameField(sorted[0]!.field, by) ? fields.findIndex((field) => isSameField(field, by)) : -1;
 }
 
 /** The first fields of the order that follow each other in the part. */

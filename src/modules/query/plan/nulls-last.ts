@@ -80,7 +80,7 @@ export function missingScan(head: string, field: Field, { filter, sorted }: Lack
   const mistyped =
     field.type === "any" ? [] : [{ range: rangeOfPrefix(head + mistypedMark(0)), sorted: sorted ?? walked }];
   const isExact = conjunctsOf(filter).every((one) => rulesOut(one, field));
-  return { kind: "ranges", head, ranges, filter, sorted, walked, isExact, marks: null, groupAt: -1, mistyped };
+  return { kind: "ranges", head, ranges, filter, sorted, walked, isExact, marks: null, mistyped };
 }
 
 /** The ranges of the keys that a query may find. The excluded keys are the last of those with its prefix. */

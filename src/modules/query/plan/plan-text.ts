@@ -1,11 +1,12 @@
 /** Writes the plans of a query as short text, for `explain`. Any thread. */
+import { assert } from "../../../core/assert.ts";
 import { quoted } from "../../../core/given-options.ts";
-import { type Field, type IndexDefinition, mayListMissing } from "../../../indexing/definition.ts";
-import type { Filter, MergeScan, OrderField, RangeScan, Scope } from "../../../indexing/query-types.ts";
-import { cutInterval, MISSING } from "../../../indexing/value-format.ts";
+import { type IndexDefinition, mayListMissing } from "../../../indexing/definition.ts";
+import type { Filter, OrderField, Scope } from "../../../indexing/query-types.ts";
 import { takesHighest } from "../language/filter.ts";
 import type { Query } from "../language/query.ts";
-import { conjunctsOf, rulesOut } from "../language/where.ts";
+import { conjunctsOf } from "../language/where.ts";
+import { type Covering, coveringOf, lackedIn, needsValues } from "./covering.ts";
 import { bytesText, conditionText, fieldText, filterText, listText } from "./filter-text.ts";
 import { ruledOutField } from "./index-plan.ts";
 import type { PlannedQuery } from "./planner.ts";
@@ -13,16 +14,17 @@ import { type Plan, type Source, scanOf, sortedFieldsOf } from "./sources.ts";
 
 const LINE_LENGTH_MAX = 500;
 
+type Tested = Omit<Covering, "held">;
+
 /** The plan that a page begins with, those that race it, and the one that answers while its index is not ready. */
 export function explanationOf({ query, plans, competitorsOf }: PlannedQuery): string {
-  const { scope } = query;
   const [first, spare] = plans as readonly [Plan, Plan?];
   const racing = competitorsOf(first);
   const isNew = spare !== undefined && !racing.some(({ index }) => index === spare.index);
   return [
-    planText("", first, scope),
-    ...racing.map((one) => planText("racing with it: ", one, scope)),
-    ...(isNew ? [planText("until that index is ready: ", spare, scope)] : []),
+    planText("", first, query),
+    ...racing.map((one) => planText("racing with it: ", one, query)),
+    ...(isNew ? [planText("until that index is ready: ", spare, query)] : []),
     ...replacementText(query, first),
   ].join("\n");
 }
@@ -41,18 +43,18 @@ function scansForNulls(source: Source): boolean {
   return source.kind === "nullsLast" && source.at === 0 && !source.listsMissing;
 }
 
-function planText(role: string, plan: Plan, scope: Scope): string {
+function planText(role: string, plan: Plan, { scope, wanted }: Query): string {
   const { index } = plan;
   const source = plan.source.kind === "prefixed" ? plan.source.source : plan.source;
-  const tested = testedConditions(source);
+  const tested = testedIn(source, index);
   const lines = {
     ranges: rangesText(source),
     keys: scope.prefixes.includes("") ? null : `prefix ${listText(scope.prefixes, bytesText, " or ") || "unreadable"}`,
     order: orderText(source, scope),
     last: nullsText(source),
-    "tested on values":
-      tested.length === 0 ? "nothing" : filterText(tested.length === 1 ? tested[0]! : { kind: "all", of: tested }),
-    "values read": valuesText(source, tested.length > 0),
+    "tested on entries": conditionsText(tested.onEntries),
+    "tested on values": conditionsText(tested.onValues) ?? "nothing",
+    "values read": valuesText({ source, index }, tested, wanted),
   };
   const shown = Object.entries(lines).flatMap(([name, line]) => (line === null ? [] : `  ${name}: ${cut(line)}`));
   return [role + (index === null ? "scan of the keys" : `index ${quoted(index.name)}`), ...shown].join("\n");
@@ -60,11 +62,6 @@ function planText(role: string, plan: Plan, scope: Scope): string {
 
 function cut(line: string): string {
   return (line.length > LINE_LENGTH_MAX ? `${line.slice(0, LINE_LENGTH_MAX)}…` : line).toWellFormed();
-}
-
-/** Null unless the scan walks the entries for a missing first field. */
-function lackedIn({ walked: [first] }: RangeScan | MergeScan): Field | null {
-  return first?.absent === MISSING ? first.field : null;
 }
 
 function rangesText(source: Source): string | null {
@@ -77,18 +74,16 @@ function rangesText(source: Source): string | null {
   return (bounded.join(", ") || "all entries") + lists;
 }
 
-/** An entry holds only the start of a long value, so its range does not prove a condition on that. */
-function testedConditions(source: Source): readonly Filter[] {
+/** The candidates from posting lists come without their entries. */
+function testedIn(source: Source, index: IndexDefinition | null): Tested {
   const scan = scanOf(source);
-  if (scan.kind === "keys") return conjunctsOf(scan.filter);
+  if (scan.kind !== "keys" && !("terms" in source)) return coveringOf(scan, index!);
   const listed = "terms" in source ? source.terms.flatMap(({ conditions }) => conditions) : [];
-  const lacked = lackedIn(scan);
-  const isProven = (one: Filter): boolean =>
-    one.kind === "within"
-      ? scan.walked.some(({ intervals }) => intervals === one.intervals) &&
-        one.intervals.every((interval) => cutInterval(interval) === interval)
-      : lacked !== null && rulesOut(one, lacked);
-  return scan.isExact ? [] : conjunctsOf(scan.filter).filter((one, at) => !isProven(one) && !listed.includes(at));
+  return { onEntries: [], onValues: conjunctsOf(scan.filter).filter((_, at) => !listed.includes(at)), hasOrder: false };
+}
+
+function conditionsText(of: readonly Filter[]): string | null {
+  return of.length === 0 ? null : filterText(of.length === 1 ? of[0]! : { kind: "all", of });
 }
 
 function orderText(source: Source, scope: Scope): string {
@@ -108,8 +103,22 @@ function nullsText(source: Source): string | null {
   return `values without ${field}, from ${scansForNulls(source) ? "a scan of the keys" : "the same index"}`;
 }
 
-function valuesText(source: Source, hasTests: boolean): string {
+/** It describes the documents with one entry. The values of the others are read, and tested on all conditions. */
+function valuesText(
+  { source, index }: Plan,
+  { onEntries, onValues, hasOrder }: Tested,
+  wanted: Query["wanted"],
+): string {
   const { kind, sorted } = scanOf(source);
-  if (sorted !== null && kind !== "merge") return kind === "keys" ? "all" : "all in the ranges";
-  return hasTests || kind === "keys" ? "until the page is full" : "those of the page";
+  const isDecided = kind !== "keys" && onValues.length === 0 && hasOrder;
+  const sortsAll = sorted !== null && kind !== "merge";
+  const isTrusted = isDecided && index!.marksStale === true && !("terms" in source);
+  assert(wanted.kind === "page", "only pages are explained");
+  const sink = { limit: wanted.limit + 1, keysOnly: wanted.keysOnly };
+  if (isTrusted && sink.keysOnly) return "none";
+  if (!sortsAll || (isTrusted && !needsValues(sink, true)))
+    return kind === "keys" || onValues.length > 0 ? "until the page is full" : "those of the page";
+  if (kind === "keys") return "all";
+  if (hasOrder) return "those that sort before the best so far";
+  return onEntries.length > 0 ? "all whose entries pass" : "all in the ranges";
 }

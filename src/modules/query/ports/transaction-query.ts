@@ -82,7 +82,7 @@ class TransactionQuery implements Within {
       const walked = part ? { head, entries: keys.flatMap((key) => this.#entriesOf(part, key)) } : { keys };
       return new WrittenRows(walked, this.#read);
     });
-    return keptAnswer(queryStep(rows, { ...step, visitsMax: this.#indexes.visitsMax }, true));
+    return keptAnswer(queryStep(rows, { ...step, visitsMax: this.#indexes.visitsMax }, index));
   }
 
   cover({ scope }: Query, { scan, after, before, lacking }: Parameters<Within["cover"]>[1]): void {

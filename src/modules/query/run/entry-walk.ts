@@ -1,7 +1,10 @@
 /**
  * The walk of one step over the entries of an index. It gathers entries in a batch, and looks up their values together.
- * An entry only points to a candidate: the value decides, so a stale entry gives no wrong hit. Only a count may take an
- * entry for its document, if the index allows that (entry-counts.ts). Any thread.
+ * Any thread.
+ *
+ * An entry is first tested on the fields that it holds (plan/covering.ts). That may always rule it out, because a stale
+ * entry gives no hit anyway. It stands for its document if it decides the match, has all that the sink needs, and the
+ * part has no stale entries. Otherwise the value decides.
  *
  *   gathering ◄─► judging ─► cut
  *
@@ -9,12 +12,22 @@
  */
 import { assert } from "../../../core/assert.ts";
 import { byteString, compareWithString } from "../../../core/bytes/bytes.ts";
-import { HEAD_BYTES, isLaterEntry, isOnlyEntry, keyStartOf, lacksMarks } from "../../../indexing/entry-format.ts";
-import type { Document } from "../../../indexing/json-document.ts";
+import type { IndexDefinition } from "../../../indexing/definition.ts";
+import {
+  HEAD_BYTES,
+  isLaterEntry,
+  isOnlyEntry,
+  keyStartOf,
+  lacksMarks,
+  listsNumbers,
+} from "../../../indexing/entry-format.ts";
+import type { QueriedDocument } from "../../../indexing/json-document.ts";
 import { BATCH_KEYS_MAX, KeyBatch, type QueriedRows } from "../../../indexing/key-batch.ts";
-import type { MergeScan, QueryStep, RangeScan, Scope } from "../../../indexing/query-types.ts";
+import type { MergeScan, QueryStep, RangeScan, Scope, Sink } from "../../../indexing/query-types.ts";
 import {
   Budget,
+  detached,
+  keyOf,
   type Row,
   type Stretch,
   UNREAD_PER_VISIT,
@@ -22,10 +35,12 @@ import {
   type Walk,
   walkStep,
 } from "../../../indexing/rows.ts";
-import { firstEntryOf, isInScope, takesHighest } from "../language/filter.ts";
+import { firstEntryOf, isInScope, type Test, takesHighest, testOf } from "../language/filter.ts";
+import { coveringOf, placeIn } from "../plan/covering.ts";
 import { meetsTextsOnce, termBytesOf } from "../text/posting-lists.ts";
 import { EntryCounts } from "./entry-counts.ts";
-import { CANDIDATE_WORK, type StepMatches } from "./matches.ts";
+import { EntryDocument } from "./entry-document.ts";
+import { CANDIDATE_WORK, ENTRY_WORK, type StepMatches } from "./matches.ts";
 import { KeySlice } from "./sinks.ts";
 
 /** A smaller batch would save less work than its own look-up costs. */
@@ -35,20 +50,29 @@ const BATCH_KEYS_MIN = 8;
 const BATCH = new KeyBatch();
 /** For each entry of the batch, 1 if the walk meets no other entry of the version that has added it. */
 const ARE_FIRST = new Uint8Array(BATCH_KEYS_MAX);
-/** The key of the document that is being judged. It lies in the batch. */
+/** For each entry of the batch, its `sortKeysOf` if it has passed the tests on entries; otherwise null. */
+const SORT_KEYS = new Array<string | null>(BATCH_KEYS_MAX).fill(null);
+/** The key of the document that is being judged. */
 const KEY = new KeySlice();
 
 /** Ranges that are walked in one direction. */
 export interface Stride extends Pick<Walk, "ranges" | "isReverse" | "from"> {
-  /** The walk pauses after so many entries whose values it reads. */
+  /** The walk pauses after so many entries that may be hits, as far as their keys tell. */
   readonly entriesMax: number;
-  /** The values by which an entry of a merge is sorted; null if the order leaves it out. */
-  readonly valuesOf: ((bytes: Uint8Array, start: number, keyStart: number) => string | null) | null;
 }
 
-/** Whether the first entry of a document proves that it matches, and has all that the step needs besides its value. */
-export function provesMatch(scan: RangeScan | MergeScan, { sink }: StepMatches): boolean {
-  return scan.isExact && sink.fields.length === 0 && (scan.kind === "merge" ? scan.isLastField : scan.sorted === null);
+export interface ScannedIndex {
+  readonly index: IndexDefinition;
+  /** Whether an entry may stand for its document. It costs a look-up. */
+  trusts(): boolean;
+}
+
+/** An entry that stands for its document. It follows so many entries of the batch, at which the step may end. */
+interface Waiting {
+  readonly entry: Row;
+  readonly keyOffset: number;
+  readonly sortKeys: string;
+  readonly batchCount: number;
 }
 
 export class EntryWalk {
@@ -59,12 +83,19 @@ export class EntryWalk {
   readonly #scan: RangeScan | MergeScan;
   readonly #found: StepMatches;
   readonly #counts: EntryCounts | null;
-  readonly #provesMatch: boolean;
+  /** Null if the walk needs no field of an entry. */
+  readonly #document: EntryDocument | null;
+  /** The tests of the conditions that the ranges do not prove; null if there are none. */
+  readonly #onEntries: Test | null;
+  readonly #onValues: Test | null;
+  readonly #hasOrder: boolean;
+  /** Whether an entry that has passed its tests stands for its document. */
+  readonly #takesEntries: boolean;
+  readonly #waiting: Waiting[] = [];
   /** The length of the longest term in a field of the type `searchable`, or of its tag without a term; otherwise 0. */
   readonly #termBytes: number;
   readonly #meetsOnce: boolean;
   #state: "gathering" | "judging" | "cut" = "gathering";
-  #valuesOf: Stride["valuesOf"] = null;
   /** The batch is looked up when it has so many entries. */
   #wantedCount = 0;
   #entriesPerHit: number;
@@ -76,16 +107,28 @@ export class EntryWalk {
     step: QueryStep,
     scan: RangeScan | MergeScan,
     found: StepMatches,
-    isIndexOnly: boolean,
+    { index, trusts }: ScannedIndex,
   ) {
     this.budget = new Budget(step.visitsMax / 2);
     this.#rows = rows;
     this.#scope = step.scope;
     this.#scan = scan;
     this.#found = found;
-    this.#counts = isIndexOnly ? new EntryCounts(found, found.sink.totals === null ? -1 : scan.groupAt) : null;
-    this.#provesMatch = provesMatch(scan, found);
-    this.#entriesPerHit = scan.isExact || scan.marks ? 1 : 4;
+    const { held, onEntries, onValues, hasOrder } = coveringOf(scan, index);
+    const { sink, sorted } = found;
+    const places = sink.fields.map((field) => placeIn(held, field));
+    const hasFields = !places.includes(-1) && (!addsNumbers(step.sink) || listsNumbers(index, held[places[0]!]!));
+    this.#onEntries = onEntries.length === 0 ? null : testOf({ kind: "all", of: onEntries });
+    this.#onValues = onValues.length === 0 ? null : testOf({ kind: "all", of: onValues });
+    this.#hasOrder = hasOrder || sorted === null;
+    this.#takesEntries = !sink.needsValues && hasFields && onValues.length === 0 && this.#hasOrder && trusts();
+    const readsEntries =
+      onEntries.length > 0 || (hasOrder && sorted !== null) || (this.#takesEntries && places.length > 0);
+    this.#document = readsEntries ? new EntryDocument(held) : null;
+    const isCount = found.isTotal && step.sink.kind === "totals" && step.sink.aggregate.function === "count";
+    const countsAll = isCount && this.#takesEntries && onEntries.length === 0 && sorted === null;
+    this.#counts = countsAll ? new EntryCounts(found, places[0] ?? -1) : null;
+    this.#entriesPerHit = onValues.length === 0 || scan.marks ? 1 : 4;
     const words = scan.walked.find(({ field }) => field.type === "searchable");
     this.#termBytes = words === undefined ? 0 : termBytesOf(words.intervals ?? []);
     this.#meetsOnce = meetsTextsOnce(scan);
@@ -98,9 +141,8 @@ export class EntryWalk {
   /**
    * Returns the entry at which it has paused or ended the step, or null at the end of the ranges. Throws CORRUPTION.
    */
-  walk({ ranges, isReverse, from, entriesMax, valuesOf }: Stride): string | null {
+  walk({ ranges, isReverse, from, entriesMax }: Stride): string | null {
     const { budget } = this;
-    this.#valuesOf = valuesOf;
     this.#beginBatch();
     let entriesLeft = entriesMax;
     let unusedVisits = 0;
@@ -125,7 +167,7 @@ export class EntryWalk {
     BATCH.count = 0;
   }
 
-  /** Returns whether the entry has joined the batch. */
+  /** Returns whether the entry counts towards `entriesMax`. */
   #visit(entry: Row): boolean {
     assert(this.#state === "gathering", "entries are visited only between two look-ups");
     const { marks } = this.#scan;
@@ -135,18 +177,44 @@ export class EntryWalk {
     if (!isInScope(this.#scope, entry, keyOffset)) return this.#pass(1, 1);
     const isFirst = this.#meetsOnce || isOnlyEntry(entry);
     if (this.#counts?.takeEntry(entry, isFirst) === true) return this.#pass(1 / UNREAD_PER_VISIT, 0);
-    ARE_FIRST[BATCH.count] = Number(isFirst);
-    BATCH.add(entry, keyOffset);
-    if (this.#counts !== null) this.#counts.batchCount = BATCH.count;
-    if (BATCH.count >= this.#wantedCount) this.#lookUp();
+    const document = this.#document;
+    const isTested = document === null ? isFirst : isOnlyEntry(entry) && document.read(entry, keyOffset);
+    const sortKeys = isTested && document !== null ? this.#sortKeysOf(document) : "";
+    if (sortKeys === null) this.#pass(this.#found.weight / UNREAD_PER_VISIT, ENTRY_WORK);
+    else if (isTested && this.#takesEntries) {
+      if (BATCH.count === 0) this.#addEntry(entry, keyOffset, sortKeys);
+      else this.#waiting.push({ entry: detachedRow(entry), keyOffset, sortKeys, batchCount: BATCH.count });
+      this.#pass(this.#found.weight / UNREAD_PER_VISIT, 0);
+    } else {
+      ARE_FIRST[BATCH.count] = Number(isFirst);
+      SORT_KEYS[BATCH.count] = isTested ? sortKeys : null;
+      BATCH.add(entry, keyOffset);
+      if (this.#counts !== null) this.#counts.batchCount = BATCH.count;
+    }
+    if (BATCH.count > 0 && BATCH.count + this.#waiting.length >= this.#wantedCount) this.#lookUp();
     return true;
+  }
+
+  /** Null if the entry rules its document out, and empty if it does not give the order. */
+  #sortKeysOf(document: EntryDocument): string | null {
+    if (this.#onEntries?.(document) === false) return null;
+    if (!this.#hasOrder) return "";
+    const sortKeys = this.#found.sortKeysOf(document);
+    return sortKeys === null || this.#found.excludes(sortKeys) ? null : sortKeys;
+  }
+
+  /** `#document` has read the entry. */
+  #addEntry(entry: Row, keyOffset: number, sortKeys: string): void {
+    const { keyMemory, keyStart, keyEnd } = entry;
+    const key = KEY.set(keyMemory, keyStart + HEAD_BYTES, keyStart + keyOffset, keyEnd);
+    this.#found.addEntry(sortKeys, key, entry, this.#document);
   }
 
   /** Passes an entry without reading its value. The walk charges a whole visit for it. */
   #pass(visitCount: number, wastedCount: number): false {
     this.budget.left += 1 - visitCount;
     this.#found.wastedCount += wastedCount;
-    if (this.#found.wasteLeft <= 0) this.budget.left = 0;
+    if (this.#found.isSpent) this.budget.left = 0;
     return false;
   }
 
@@ -165,17 +233,27 @@ export class EntryWalk {
     rows.lookUp(BATCH);
     for (let at = 0; at < BATCH.count; at++) {
       const version = rows.foundAt(at);
-      if (version === null) continue;
-      this.#judge(at, found.read(version));
-      if (!found.isSpent && !rows.isDiskSlow()) continue;
-      this.#state = "cut";
-      this.#cutAt = byteString(BATCH.bytes, BATCH.ends[at], BATCH.ends[at + 1]);
-      this.budget.left = found.budget.left = 0;
-      return this.#counts?.endBatch(at);
+      if (version !== null) this.#judge(at, found.read(version));
+      if (version !== null && (found.isSpent || rows.isDiskSlow()))
+        return this.#cut(byteString(BATCH.bytes, BATCH.ends[at], BATCH.ends[at + 1]), at);
+      while (this.#waiting[0]?.batchCount === at + 1) {
+        const { entry, keyOffset, sortKeys } = this.#waiting.shift()!;
+        this.#document?.read(entry, keyOffset);
+        this.#addEntry(entry, keyOffset, sortKeys);
+        if (found.isSpent) return this.#cut(keyOf(entry), at);
+      }
     }
     this.#counts?.endBatch(BATCH.count);
     this.#state = "gathering";
     this.#beginBatch();
+  }
+
+  /** Ends the step with this entry. It is, or follows, the one at this place of the batch. */
+  #cut(entry: string, at: number): void {
+    this.#state = "cut";
+    this.#cutAt = entry;
+    this.budget.left = this.#found.budget.left = 0;
+    this.#counts?.endBatch(at);
   }
 
   #judge(at: number, version: Version): void {
@@ -185,21 +263,30 @@ export class EntryWalk {
     // The entry says what its version holds, so that version need not be parsed.
     const isOwn = version.stampHigh === BATCH.stampHighs[at] && version.stampLow === BATCH.stampLows[at];
     const isFirst = isOwn && ARE_FIRST[at] === 1 && !this.#rows.hasExpiredFields(version);
-    if (isFirst && this.#provesMatch) {
-      const values = this.#valuesOf === null || found.isTotal ? "" : this.#valuesOf(bytes, ends[at]!, key.start);
-      if (values !== null) found.add(values, key, version);
-      return;
-    }
+    const sortKeys = isFirst ? (SORT_KEYS[at] as string | null) : null;
+    if (sortKeys !== null && this.#onValues === null && this.#hasOrder && found.sink.totals === null)
+      return void found.add(sortKeys, key, version);
     const document = found.documentOf(version);
-    if (document !== null && found.matches(document) && (isFirst || this.#isFirstEntry(document, key)))
-      found.addDocument(document, key, version);
+    if (document === null || !(sortKeys === null ? found.matches(document) : (this.#onValues?.(document) ?? true)))
+      return;
+    if (isFirst || this.#isFirstEntry(document, key)) found.addDocument(document, key, version);
   }
 
   /** A document with several entries is taken only at the first that the walk meets. A stale entry is never that. */
-  #isFirstEntry(document: Document, { bytes, positionStart, start }: KeySlice): boolean {
+  #isFirstEntry(document: QueriedDocument, { bytes, positionStart, start }: KeySlice): boolean {
     const { walked } = this.#scan;
     if (walked.length === 0) return true;
     const values = firstEntryOf(walked, takesHighest(this.#scope), document);
     return values !== null && compareWithString(bytes, positionStart, start, values) === 0;
   }
+}
+
+/** A sum counts the repeats of a number, which a minimum and a group ignore. Its field is the first of its sink. */
+function addsNumbers(sink: Sink): boolean {
+  return sink.kind === "totals" && (sink.aggregate.function === "sum" || sink.aggregate.function === "average");
+}
+
+function detachedRow(row: Row): Row {
+  const keyMemory = row.keyMemory.slice(row.keyStart, row.keyEnd);
+  return { ...detached(row), keyMemory, keyStart: 0, keyEnd: keyMemory.length };
 }

@@ -3,11 +3,10 @@
  * best hits so far. merged-order.ts divides a range into pieces. Any thread.
  */
 import { assert } from "../../../core/assert.ts";
-import { byteString } from "../../../core/bytes/bytes.ts";
 import { BATCH_KEYS_MAX } from "../../../indexing/key-batch.ts";
 import type { MergeScan, QueryStep } from "../../../indexing/query-types.ts";
 import { keyOf, type Rows, UNREAD_PER_VISIT } from "../../../indexing/rows.ts";
-import type { EntryWalk, Stride } from "./entry-walk.ts";
+import type { EntryWalk } from "./entry-walk.ts";
 import type { StepMatches } from "./matches.ts";
 import { beyond, MergedOrder, type Piece } from "./merged-order.ts";
 
@@ -37,9 +36,7 @@ export function scanMerged(
     const before = found.sink.bound() ?? step.before;
     const pieces = from === null ? order.between(at, after, before) : order.resume(at, from, after, before);
     if (pieces === null) continue;
-    const valuesOf: Stride["valuesOf"] = (bytes, start, keyStart) =>
-      order.sortKeysOf(byteString(bytes, start + scan.starts[at]!, keyStart));
-    from = walkPieces({ rows, order, entries, found }, pieces, valuesOf);
+    from = walkPieces({ rows, order, entries, found }, pieces);
     if (from !== null) return from;
   }
   assert(from === null, "a step continues in one of the ranges of its scan");
@@ -47,7 +44,7 @@ export function scanMerged(
 }
 
 /** Returns the `from` of the next step, or null at the end of the pieces. */
-function walkPieces(merging: Merging, all: readonly Piece[], valuesOf: Stride["valuesOf"]): string | null {
+function walkPieces(merging: Merging, all: readonly Piece[]): string | null {
   const { order, entries, found } = merging;
   const enoughCount = found.matchCount + found.limit;
   let pieces = all;
@@ -59,7 +56,7 @@ function walkPieces(merging: Merging, all: readonly Piece[], valuesOf: Stride["v
     if (piece === undefined) continue;
     const isReverse = order.isDescending(piece);
     const entriesMax = order.isOrdered(piece) ? wantedCount : Number.POSITIVE_INFINITY;
-    const reached = entries.walk({ ranges: [piece], isReverse, from: null, entriesMax, valuesOf });
+    const reached = entries.walk({ ranges: [piece], isReverse, from: null, entriesMax });
     if (reached !== null) {
       if (entries.isSpent) return order.fromAt(piece, reached);
       pieces = [...beyond(piece, reached, isReverse), ...pieces];

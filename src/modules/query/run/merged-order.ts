@@ -39,14 +39,11 @@ export class MergedOrder {
   readonly #scope: Scope;
   /** The fields of the order that the entries have. */
   readonly #fields: readonly OrderField[];
-  /** Whether the entries hold positions as they are. */
-  readonly #isPlain: boolean;
 
   constructor(scan: MergeScan, scope: Scope) {
     this.#scan = scan;
     this.#scope = scope;
     this.#fields = scan.sorted.slice(0, scan.fieldCount);
-    this.#isPlain = this.#fields.every(({ isOpposed, absent }, at) => at === 0 && !isOpposed && absent === null);
   }
 
   /** The pieces of a range between two positions, which are left out. */
@@ -116,20 +113,6 @@ export class MergedOrder {
       offset += values.at(-1)!.length;
     }
     return this.#cut(this.between(at, after, before), { values, rest: isOrdered ? entry.slice(offset) : null }, true);
-  }
-
-  /** The values of a position, from those of an entry that has all fields; null if the order leaves the entry out. */
-  sortKeysOf(values: string): string | null {
-    if (this.#isPlain) return values;
-    let result = "";
-    let offset = 0;
-    for (const field of this.#fields) {
-      const value = values.slice(offset, endOfValue(values, offset));
-      offset += value.length;
-      if (value === MISSING && field.absent === null) return null;
-      result += sortKeyOf(field, value === MISSING ? field.absent! : value);
-    }
-    return result;
   }
 
   #isDescending(depth: number): boolean {

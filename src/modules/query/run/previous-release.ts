@@ -77,7 +77,7 @@ export function oldStep({ scope, scan, sink, from, after, before, visitsMax, pas
     ...(scan.kind === "merge" && {
       merge: { starts: scan.starts, fieldCount: scan.fieldCount, isLastField: scan.isLastField },
     }),
-    ...(by && { grouping: { field: by, at: walk?.groupAt ?? -1 } }),
+    ...(by && { grouping: { field: by, at: -1 } }),
   };
   return {
     ...{ plan, from, after, before, visitsMax, past },
@@ -107,14 +107,14 @@ export function newStep(given: object): QueryStep {
 }
 
 function newScan({ plan, listing, candidates }: OldStep): Scan {
-  const { head, ranges, filter, walked, isExact, marks = null, strays, laterStrays = [], merge, grouping } = plan;
+  const { head, ranges, filter, walked, isExact, marks = null, strays, laterStrays = [], merge } = plan;
   const sorted = plan.sorted?.map((one) => ({ ...one, dropsMistyped: one.dropsStrays })) ?? null;
   if (listing) return { kind: "postings", head, ranges, ...listing };
   if (candidates)
     return { kind: "candidates", head, filter, sorted: sorted!, ...candidates, areSorted: candidates.arePlaced };
   if (head === "") return { kind: "keys", head, ranges, filter, sorted };
   const mistyped = [...(strays ? [strays.range] : []), ...laterStrays].map((range) => ({ range, sorted: [] }));
-  const scan = { head, ranges, filter, walked, isExact, marks, groupAt: grouping?.at ?? -1, mistyped };
+  const scan = { head, ranges, filter, walked, isExact, marks, mistyped };
   return merge
     ? { kind: "merge", ...scan, sorted: sorted!, fieldCount: 1, ...merge }
     : { kind: "ranges", ...scan, sorted };

@@ -2,15 +2,14 @@
 import { assert, unreachable } from "../../../core/assert.ts";
 import { byteString, bytesOfString } from "../../../core/bytes/bytes.ts";
 import { LentPage, type PageBuffer } from "../../../core/bytes/page-buffer.ts";
+import type { IndexDefinition } from "../../../indexing/definition.ts";
 import { HAS_STALE, HAS_WIDE } from "../../../indexing/entry-format.ts";
 import type { QueriedRows } from "../../../indexing/key-batch.ts";
 import type {
   Hit,
-  MergeScan,
   PostingScan,
   QueryAnswer,
   QueryStep,
-  RangeScan,
   Scan,
   ShardStep,
   StepAnswer,
@@ -18,7 +17,7 @@ import type {
 import type { Range } from "../../../indexing/rows.ts";
 import { scanPostings } from "../text/posting-lists.ts";
 import { scanCandidates } from "./candidate-scan.ts";
-import { EntryWalk, provesMatch } from "./entry-walk.ts";
+import { EntryWalk, type ScannedIndex } from "./entry-walk.ts";
 import { scanKeys } from "./key-scan.ts";
 import { StepMatches } from "./matches.ts";
 import { scanMerged } from "./merge-scan.ts";
@@ -26,27 +25,32 @@ import { scanMerged } from "./merge-scan.ts";
 /** The steps of a thread share their buffers. */
 let isStepping = false;
 
-/** `marksStale` is that of the scanned index. Throws CORRUPTION and TOO_LARGE. */
-export function queryStep(rows: QueriedRows, step: QueryStep, marksStale: boolean): StepAnswer {
+/** `index` is the scanned one; null in a scan of the keys. Throws CORRUPTION and TOO_LARGE. */
+export function queryStep(rows: QueriedRows, step: QueryStep, index: IndexDefinition | null): StepAnswer {
   assert(!isStepping, "no step begins within another step of its thread");
   isStepping = true;
   try {
-    return answerOf(rows, step, marksStale);
+    return answerOf(rows, step, index);
   } finally {
     isStepping = false;
   }
 }
 
-function answerOf(rows: QueriedRows, step: QueryStep, marksStale: boolean): StepAnswer {
+function answerOf(rows: QueriedRows, step: QueryStep, index: IndexDefinition | null): StepAnswer {
   const { scan, nulls } = step;
   const beginsWalk = step.from === null && scan.kind !== "keys" && scan.kind !== "candidates";
   const hasWide = beginsWalk && hasMark(rows, scan.head + HAS_WIDE);
   if (scan.kind === "postings") {
-    const isReliable = marksStale && step.past === undefined && !hasMark(rows, scan.head + HAS_STALE);
+    const isReliable = trustsEntries(rows, step, index!);
     return { hits: [], ...scanPostings(rows, step, scan), examinedCount: 0, hasWide, hasMistyped: false, isReliable };
   }
-  const found = new StepMatches(rows, step, scan);
-  const reached = runScan(rows, step, scan, found, marksStale);
+  let found = new StepMatches(rows, step, scan);
+  let reached = runScan(rows, step, scan, found, index && { index, trusts: () => trustsEntries(rows, step, index) });
+  // The winners of a sort may be too long for one step. A step that reads each value at once can end anywhere.
+  if (!found.readValues()) {
+    found = Object.assign(new StepMatches(rows, step, scan), { examinedCount: found.examinedCount });
+    reached = runScan(rows, step, scan, found, { index: index!, trusts: () => false });
+  }
   const answer = {
     hits: found.sink.hits(),
     matchCount: found.matchCount,
@@ -66,18 +70,18 @@ function runScan(
   step: QueryStep,
   scan: Exclude<Scan, PostingScan>,
   found: StepMatches,
-  marksStale: boolean,
+  scanned: ScannedIndex | null,
 ): string | null {
   switch (scan.kind) {
     case "keys":
       return scanKeys(rows, step, scan, found, startOf(step));
     case "ranges":
     case "merge": {
-      const entries = new EntryWalk(rows, step, scan, found, isIndexOnly(rows, step, scan, found, marksStale));
+      const entries = new EntryWalk(rows, step, scan, found, scanned!);
       if (scan.kind === "merge") return scanMerged(rows, step, scan, entries, found);
       const { ranges } = scan;
       const { isReverse } = step.scope;
-      return entries.walk({ ranges, isReverse, from: startOf(step), entriesMax: Infinity, valuesOf: null });
+      return entries.walk({ ranges, isReverse, from: startOf(step), entriesMax: Infinity });
     }
     case "candidates":
       return scanCandidates(rows, scan, found);
@@ -92,21 +96,15 @@ export function startOf({ scan, from, after }: ShardStep["step"]): string | null
 }
 
 /**
- * Whether a count may take entries for their documents. An index that does not mark its stale entries may have some,
- * and only `countBy` trusts it nevertheless. A field of a hash may expire before its entry. A transaction trusts no
- * entry, because its own writes hide only values.
+ * Whether every entry belongs to the present value of its document. A transaction trusts no entry, because its own
+ * writes hide only values. A field of a hash may expire before its entry. An index that does not mark its stale entries
+ * may have some, and only `countBy` trusts it nevertheless.
  */
-function isIndexOnly(
-  rows: QueriedRows,
-  { scope, sink, past }: QueryStep,
-  scan: RangeScan | MergeScan,
-  found: StepMatches,
-  marksStale: boolean,
-): boolean {
-  if (!found.isTotal || sink.kind !== "totals" || sink.aggregate.function !== "count") return false;
-  if (scope.hashFields !== null || past !== undefined) return false;
-  const isEnough = sink.aggregate.by === null ? marksStale && provesMatch(scan, found) : scan.groupAt >= 0;
-  return isEnough && !(marksStale && hasMark(rows, scan.head + HAS_STALE));
+function trustsEntries(rows: QueriedRows, { scope, scan, sink, past }: QueryStep, index: IndexDefinition): boolean {
+  if (past !== undefined || scope.hashFields !== null) return false;
+  if (index.marksStale) return !hasMark(rows, scan.head + HAS_STALE);
+  const countsGroups = sink.kind === "totals" && sink.aggregate.function === "count" && sink.aggregate.by !== null;
+  return countsGroups && index.listsStrays === true && "isExact" in scan && scan.isExact;
 }
 
 function hasMark(rows: QueriedRows, key: string): boolean {

@@ -49,8 +49,17 @@ export function wideScan(scan: RangeScan | MergeScan, sorted: readonly OrderFiel
 }
 
 function scanAside({ head, filter }: RangeScan | MergeScan, range: Range, sorted: readonly OrderField[]): RangeScan {
-  const unproven = { isExact: false, marks: null, groupAt: -1 };
-  return { kind: "ranges", head, ranges: [range], filter, sorted, walked: [], ...unproven, mistyped: [] };
+  return {
+    kind: "ranges",
+    head,
+    ranges: [range],
+    filter,
+    sorted,
+    walked: [],
+    isExact: false,
+    marks: null,
+    mistyped: [],
+  };
 }
 
 function nextScans(last: Scanning, { hits, reached, hasWide, hasMistyped }: QueryAnswer): Scanning[] {

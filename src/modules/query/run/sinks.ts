@@ -8,16 +8,21 @@ import { LentPage, PageBuffer } from "../../../core/bytes/page-buffer.ts";
 import { willCopy } from "../../../core/read-meter.ts";
 import type { Field } from "../../../indexing/definition.ts";
 import { hitValue } from "../../../indexing/hash-document.ts";
+import { BATCH_KEYS_MAX, KeyBatch, type QueriedRows } from "../../../indexing/key-batch.ts";
 import type { Hit, PageSink, QueryStep, StepAnswer } from "../../../indexing/query-types.ts";
-import type { Budget, Rows, Version } from "../../../indexing/rows.ts";
+import type { Budget, Version } from "../../../indexing/rows.ts";
 import { comesBefore } from "../language/filter.ts";
+import { needsValues } from "../plan/covering.ts";
 import { fieldsOf, Totals } from "../totals/totals.ts";
 
 /** A step ends when its hits have so many bytes. */
 const HIT_BYTES_MAX = 512 * 1024;
 const NO_FIELDS: readonly Field[] = [];
-/** One for the thread. */
+/** Stands for the value of a hit that has come from an entry, until `readValues`. */
+const UNREAD = new Uint8Array(0);
+// One of each for the thread.
 const PAGE = new PageBuffer();
+const BATCH = new KeyBatch();
 
 /** A key in some memory. In the order of a scan, its position begins at `positionStart` and ends with the key. */
 export class KeySlice {
@@ -38,16 +43,25 @@ export class KeySlice {
 export interface StepSink {
   /** The fields that it needs of each match. They go into `totals`, which is null if there are none. */
   readonly fields: readonly Field[];
+  /** Whether it needs the whole value of each match. Otherwise an entry that holds the fields is enough. */
+  readonly needsValues: boolean;
   readonly totals: Totals | null;
-  /** `position` is empty in the order of the scan. A full sink uses up the budget. Throws BeyondReservation. */
-  add(position: string, key: KeySlice, version: Version): void;
+  /**
+   * `position` is empty in the order of the scan. With `isEntry`, the version is that of an entry, which has the expiry
+   * of its document. A full sink uses up the budget. Throws BeyondReservation.
+   */
+  add(position: string, key: KeySlice, version: Version, isEntry: boolean): void;
   /** The position that a further hit must come before to be kept; null if there is none yet. */
   bound(): string | null;
+  /** An earlier result of `bound`, which costs nothing. */
+  readonly lastBound: string | null;
+  /** Reads the values of the hits that came from entries. False if one is gone, or they are too long for a step. */
+  readValues?(read: (version: Version) => Version): boolean;
   /** The hits in the order of the result. A page is valid until the next step on this thread. */
   hits(): StepAnswer["hits"];
 }
 
-export function sinkFor(rows: Rows, step: QueryStep, isSorted: boolean, budget: Budget): StepSink {
+export function sinkFor(rows: QueriedRows, step: QueryStep, isSorted: boolean, budget: Budget): StepSink {
   const { sink } = step;
   switch (sink.kind) {
     case "page":
@@ -55,7 +69,7 @@ export function sinkFor(rows: Rows, step: QueryStep, isSorted: boolean, budget: 
     case "totals": {
       const fields = fieldsOf(sink.aggregate);
       const totals = fields.length === 0 ? null : new Totals(sink.aggregate);
-      return { fields, totals, add() {}, bound: () => null, hits: () => [] };
+      return { fields, needsValues: false, totals, add() {}, bound: () => null, lastBound: null, hits: () => [] };
     }
     default:
       return unreachable(sink);
@@ -64,32 +78,40 @@ export function sinkFor(rows: Rows, step: QueryStep, isSorted: boolean, budget: 
 
 abstract class HitSink {
   readonly fields = NO_FIELDS;
+  readonly needsValues: boolean;
   readonly totals = null;
+  lastBound: string | null = null;
   protected readonly limit: number;
   protected readonly isReverse: boolean;
   protected readonly budget: Budget;
-  readonly #rows: Rows;
+  protected readonly rows: QueriedRows;
+  protected readonly keysOnly: boolean;
   readonly #hashFields: QueryStep["scope"]["hashFields"];
-  readonly #keysOnly: boolean;
   #byteCount = 0;
 
-  constructor(rows: Rows, { scope }: QueryStep, { limit, keysOnly }: PageSink, budget: Budget) {
+  constructor(rows: QueriedRows, { scope }: QueryStep, sink: PageSink, budget: Budget) {
+    const { limit, keysOnly } = sink;
+    this.needsValues = needsValues(sink, this instanceof TopK);
     this.limit = limit;
     this.isReverse = scope.isReverse;
     this.budget = budget;
-    this.#rows = rows;
+    this.rows = rows;
     this.#hashFields = scope.hashFields;
-    this.#keysOnly = keysOnly;
+    this.keysOnly = keysOnly;
+  }
+
+  protected get isFull(): boolean {
+    return this.#byteCount > HIT_BYTES_MAX;
   }
 
   /** Counts the bytes of a hit, and returns the place of its value. */
   protected reserve(keyBytes: number, version: Version): Pick<Version, "bytes" | "start" | "end"> {
-    const made = this.#keysOnly ? EMPTY_BYTES : this.#hashFields && hitValue(this.#rows, version, this.#hashFields);
+    const made = this.keysOnly ? EMPTY_BYTES : this.#hashFields && hitValue(this.rows, version, this.#hashFields);
     const value = made === null ? version : { bytes: made, start: 0, end: made.length };
     const byteCount = keyBytes + value.end - value.start;
     willCopy(byteCount, HIT_BYTES_MAX);
     this.#byteCount += byteCount;
-    if (this.#byteCount > HIT_BYTES_MAX) this.budget.left = 0;
+    if (this.isFull) this.budget.left = 0;
     return value;
   }
 }
@@ -114,32 +136,54 @@ class OrderedPage extends HitSink implements StepSink {
   }
 }
 
+type KeptHit = Hit & { value: Uint8Array };
+
 /** It sorts whenever it has twice as many hits as it needs, and copies no value that is behind the best ones. */
 class TopK extends HitSink implements StepSink {
-  readonly #hits: Hit[] = [];
-  #bound: string | null = null;
+  readonly #hits: KeptHit[] = [];
 
-  add(position: string, { bytes, start, end }: KeySlice, version: Version): void {
-    if (this.#bound !== null && !comesBefore(position, this.#bound, this.isReverse)) return;
-    const stored = this.reserve(end - start, version);
-    noteAllocated(stored.end - stored.start);
-    const value = stored.bytes.slice(stored.start, stored.end);
+  add(position: string, { bytes, start, end }: KeySlice, version: Version, isEntry: boolean): void {
+    if (this.lastBound !== null && !comesBefore(position, this.lastBound, this.isReverse)) return;
+    const value = isEntry && !this.keysOnly ? UNREAD : this.#copy(end - start, version);
+    noteAllocated(position.length);
     this.#hits.push({ position, key: bytes.slice(start, end), value, expiryMs: version.expiryMs });
     if (this.#hits.length === 2 * this.limit) this.bound();
   }
 
   bound(): string | null {
-    if (this.#hits.length >= this.limit) this.#bound = this.hits()[this.limit - 1]!.position;
-    return this.#bound;
+    if (this.#hits.length >= this.limit) this.lastBound = this.hits()[this.limit - 1]!.position;
+    return this.lastBound;
   }
 
-  hits(): readonly Hit[] {
+  readValues(read: (version: Version) => Version): boolean {
+    const unread = this.hits().filter(({ value }) => value === UNREAD);
+    for (let first = 0; first < unread.length; first += BATCH_KEYS_MAX) {
+      const some = unread.slice(first, first + BATCH_KEYS_MAX);
+      BATCH.count = 0;
+      for (const { key } of some) BATCH.addKey(key);
+      this.rows.lookUp(BATCH);
+      for (const [at, hit] of some.entries()) {
+        const version = this.isFull ? null : this.rows.foundAt(at);
+        if (version === null) return false;
+        hit.value = this.#copy(hit.key.length, read(version));
+      }
+    }
+    return true;
+  }
+
+  hits(): readonly KeptHit[] {
     const hits = sortHits(this.#hits, this.isReverse);
     hits.length = Math.min(hits.length, this.limit);
     return hits;
   }
+
+  #copy(keyBytes: number, version: Version): Uint8Array {
+    const { bytes, start, end } = this.reserve(keyBytes, version);
+    noteAllocated(end - start);
+    return bytes.slice(start, end);
+  }
 }
 
-export function sortHits(hits: Hit[], isReverse: boolean): Hit[] {
+export function sortHits<Sorted extends Hit>(hits: Sorted[], isReverse: boolean): Sorted[] {
   return hits.sort((a, b) => (comesBefore(a.position, b.position, isReverse) ? -1 : 1));
 }

@@ -260,7 +260,7 @@ export class ShardIndexes implements ModulePart {
         : new StoreRows(store, bucket, stampMs(past.moment), timer, { ...past, hidden: new Set(past.hidden) });
     const wantsAll = (prefix: string): boolean => scope.excluded === null && covers(scope.prefixes, prefix);
     if (sink.kind === "totals" && index?.definition.prefixes.every(wantsAll)) rows.withStretches();
-    return queryStep(rows, step, index?.definition.marksStale === true);
+    return queryStep(rows, step, index?.definition ?? null);
   }
 
   /** It has neither a budget nor a timer, because replicas differ in their dead entries and in their speed. */

@@ -4,7 +4,7 @@ import { byteString, bytesOfString, copyBytes, writeLatin1 } from "../../../core
 import { EnvelopeError } from "../../../core/errors.ts";
 import { willCopy } from "../../../core/read-meter.ts";
 import type { Field } from "../../../indexing/definition.ts";
-import { type Document, isDecoded, JsonDocument } from "../../../indexing/json-document.ts";
+import { isDecoded, type QueriedDocument } from "../../../indexing/json-document.ts";
 import { OBJECT, WHOLE_BYTES_MAX } from "../../../indexing/value-format.ts";
 
 const GROUPS_MAX = 10_000;
@@ -19,8 +19,8 @@ const OBJECT_TAG = OBJECT.charCodeAt(0);
 export const ONLY_VALUE: Uint8Array = new Uint8Array(WHOLE_BYTES_MAX);
 
 /** Reads the usual field, with one short scalar, without making a string. Returns its length, or else −1. */
-export function readOnlyValue(document: Document, field: Field): number {
-  if (!(document instanceof JsonDocument) || isDecoded(field)) return -1;
+export function readOnlyValue(document: QueriedDocument, field: Field): number {
+  if (document.writeOnlyValue === undefined || isDecoded(field)) return -1;
   const length = document.writeOnlyValue(field, ONLY_VALUE, 0);
   return ONLY_VALUE[0] === OBJECT_TAG ? -1 : length;
 }
@@ -76,13 +76,13 @@ export class GroupTable<State> {
   }
 
   /** The group of a usual document. Null if `groupsOf` has to be asked. */
-  onlyGroupOf(document: Document, field: Field): State | null {
+  onlyGroupOf(document: QueriedDocument, field: Field): State | null {
     const length = readOnlyValue(document, field);
     return length < 0 ? null : this.atBytes(ONLY_VALUE, 0, length);
   }
 
   /** A document belongs to one group for each of its distinct scalars. */
-  groupsOf(document: Document, field: Field): ReadonlySet<State> {
+  groupsOf(document: QueriedDocument, field: Field): ReadonlySet<State> {
     const groups = new Set<State>();
     for (const value of document.valuesOf(field)) if (value !== OBJECT) groups.add(this.at(value));
     return groups;

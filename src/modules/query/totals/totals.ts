@@ -9,15 +9,16 @@ import { byteString, compareWithString } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { willCopy } from "../../../core/read-meter.ts";
 import type { Field } from "../../../indexing/definition.ts";
-import { type Document, JsonDocument, type NumberSink } from "../../../indexing/json-document.ts";
+import { JsonDocument, type NumberSink, type QueriedDocument } from "../../../indexing/json-document.ts";
 import type { Aggregate } from "../../../indexing/query-types.ts";
-import { jsonOfValue, OBJECT, TAGS } from "../../../indexing/value-format.ts";
+import { jsonOfValue, OBJECT, passDecimal, TAGS } from "../../../indexing/value-format.ts";
 import { DecimalSum, isPossibleSum } from "./decimal-sum.ts";
 import { GROUP_BYTES_MAX, GroupTable, ONLY_VALUE, readOnlyValue } from "./groups.ts";
 import { Total, TOTAL_FIXED_BYTES } from "./totals-format.ts";
 
 /** The one group of an aggregate without `by`. No value is empty. */
 const ALL = "";
+const NUMBER_TAG = TAGS.number.charCodeAt(0);
 const WRITER_BYTES_KEPT = 128 * 1024;
 // One of each for the thread.
 const WRITER = new ByteWriter();
@@ -27,7 +28,7 @@ const TOTAL = new Total();
 interface Tally {
   /** The length of the longest value that it has compared. Unlike that of the best one, it never falls. */
   readonly longestBytes: number;
-  addDocument(document: Document): void;
+  addDocument(document: QueriedDocument): void;
   add(total: Total): void;
   describe(into: Total): void;
   json(): string;
@@ -70,7 +71,7 @@ export class Totals {
   }
 
   /** Throws TOO_LARGE. */
-  addDocument(document: Document): void {
+  addDocument(document: QueriedDocument): void {
     const { by } = this.#aggregate;
     const only = this.#all ?? this.#table.onlyGroupOf(document, by!);
     if (only !== null) {
@@ -178,13 +179,23 @@ class Sum extends DecimalSum implements Tally, NumberSink {
     return 0;
   }
 
-  addDocument(document: Document): void {
+  addDocument(document: QueriedDocument): void {
     if (document instanceof JsonDocument) return document.passNumbers(this.#field, this);
+    const length = readOnlyValue(document, this.#field);
+    if (length > 0 && ONLY_VALUE[0] === NUMBER_TAG && passDecimal(ONLY_VALUE, length, this)) return;
     for (const value of document.valuesOf(this.#field)) {
       if (value[0] !== TAGS.number) continue;
       this.count += 1;
       this.addText(jsonOfValue(value));
     }
+  }
+
+  /** Returns false for a number that has to be added as text. */
+  takeDecimal(units: number, places: number): boolean {
+    if (!isPossibleSum(units, places)) return false;
+    this.count += 1;
+    this.addUnits(units, places);
+    return true;
   }
 
   takeNumber(json: Uint8Array, start: number): void {
@@ -241,7 +252,7 @@ class Extreme implements Tally {
     this.#direction = direction;
   }
 
-  addDocument(document: Document): void {
+  addDocument(document: QueriedDocument): void {
     const length = readOnlyValue(document, this.#field);
     if (length < 0) {
       for (const value of document.valuesOf(this.#field)) if (value !== OBJECT) this.#take(value, value.length);
