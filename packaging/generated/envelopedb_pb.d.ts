@@ -2007,6 +2007,13 @@ export declare type FindRequest = Message<"envelopedb.v1.FindRequest"> & {
    * @generated from field: string before = 14;
    */
   before: string;
+
+  /**
+   * A cursor with which the page ends. The default limit does not apply then. It is refused beside before.
+   *
+   * @generated from field: string until = 15;
+   */
+  until: string;
 };
 
 /**
@@ -2046,7 +2053,7 @@ export declare type FindResponse = Message<"envelopedb.v1.FindResponse"> & {
   entries: Entry[];
 
   /**
-   * Empty on the last page.
+   * Empty on the last page, and on one that has reached until.
    *
    * @generated from field: string cursor = 2;
    */
@@ -2079,6 +2086,13 @@ export declare type FindResponse = Message<"envelopedb.v1.FindResponse"> & {
    * @generated from field: string previous = 6;
    */
   previous: string;
+
+  /**
+   * Repeats until of the request. A node of 0.11.0 ignores that field, and leaves this one empty.
+   *
+   * @generated from field: string until = 7;
+   */
+  until: string;
 };
 
 /**

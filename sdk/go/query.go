@@ -50,6 +50,9 @@ type Query[K Key] struct {
 	After string `json:"after,omitempty"`
 	// Before is the [Page].Previous of a later page. It gives a single page, so Find refuses it.
 	Before string `json:"before,omitempty"`
+	// Until is a [Page].Cursor with which the entries end. A page then has no default limit, and its own Cursor is
+	// empty only if it has reached Until. It is refused beside Before.
+	Until string `json:"until,omitempty"`
 	// Prefix finds only keys that begin with it. A tuple matches whole parts.
 	Prefix K `json:"-"`
 	// Index names the only index that may be used.
@@ -83,7 +86,7 @@ func (b Bucket[K, V]) matches(ctx context.Context, r *request, q Query[K], last 
 
 // unpaged returns the query for all its matches.
 func (q Query[K]) unpaged() Query[K] {
-	q.Limit, q.After, q.Before = 0, "", ""
+	q.Limit, q.After, q.Before, q.Until = 0, "", "", ""
 	return q
 }
 

@@ -44,6 +44,7 @@ function optionsOf(step) {
     includeMissing: step.includeMissing,
     after: step.after,
     before: step.before,
+    until: step.until,
     ttlMs: step.op === "expire" ? undefined : ttlMs,
     ifVersion: maybe(step.ifVersion, BigInt),
     ifValue: maybe(step.ifValue, (value) => valueIn(step, value)),

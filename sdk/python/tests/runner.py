@@ -76,7 +76,7 @@ def options(step: Step) -> Step:
         "keepTtl": ("keep_ttl", bool),
         "orderBy": ("order_by", lambda same: same),
         "includeMissing": ("include_missing", bool),
-        **{name: (name, str) for name in ("after", "before")},
+        **{name: (name, str) for name in ("after", "before", "until")},
         **{name: (name, key_in) for name in ("prefix", "start", "end")},
         **{name: (name, lambda same: same) for name in ("reverse", "limit", "scan", "k", "since", "previous")},
         "where": ("where", trusted),

@@ -182,6 +182,7 @@ fn order_in(field: &Value) -> Order<'_> {
 fn find(bucket: &Bucket<Chosen>, step: &Value) -> Find<Chosen> {
     let mut find =
         bucket.find(trusted(step["where"].clone())).after(step["after"].as_str()).before(step["before"].as_str());
+    find = find.until(step["until"].as_str());
     if let Some(include) = step["includeMissing"].as_bool() {
         find = find.include_missing(include);
     }

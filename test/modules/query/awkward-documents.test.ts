@@ -80,6 +80,20 @@ async function comparePages(database, random: Random, model: Model, query, messa
   const all = await Array.fromAsync(raw.find(query));
   expect((await raw.find({ ...query, offset, limit: 5 })).entries, message).toEqual(all.slice(offset, offset + 5));
   expect(await Array.fromAsync(raw.find({ ...query, offset })), message).toEqual(all.slice(offset));
+  const [start, end] = [random.below(all.length || 1), random.below(all.length || 1)];
+  const cursorAt = async (limit: number) => (limit === 0 ? null : (await raw.find({ ...query, limit })).cursor);
+  const until = await cursorAt(end);
+  const ended = { ...query, until };
+  const within = until === null ? all : all.slice(0, end);
+  const label = `${message}, from ${start} until ${end}`;
+  expect(await paged(raw, ended, random.pick([3, 20, 500])), label).toEqual(within);
+  expect(await Array.fromAsync(raw.find({ ...ended, offset: start })), label).toEqual(within.slice(start));
+  if (until === null) return;
+  const between = await raw.find({ ...ended, after: await cursorAt(start) });
+  expect([between.entries, between.cursor], label).toEqual([within.slice(start), null]);
+  // `delete` asks in this way.
+  const shown = new Set(within.map(({ key }) => key));
+  for await (const { key } of raw.find({ ...ended, includeMissing: false })) expect(shown.has(key), label).toBe(true);
 }
 
 async function compareCount(database, _: Random, model: Model, query, message: string): Promise<void> {

@@ -50,12 +50,14 @@ function pageOf(shards, index, options, { way = "race", isCount = false, countBy
   return alone(shards, planned, (way === "lists" && planned.competitorsOf(first)[0]) || first, how);
 }
 
-/** All pages forward. Each previous page must be the one before. */
+/** All pages forward. Each previous page must be the one before, and `until` must join the earlier pages. */
 function allKeys(shards, index, options, how = {}) {
   const pages = [pageOf(shards, index, options, how)];
   while (pages.at(-1).cursor !== null && pages.length < 100) {
     const next = pageOf(shards, index, { ...options, after: pages.at(-1).cursor }, how);
     expect(pageOf(shards, index, { ...options, before: next.previous }, how).keys).toEqual(pages.at(-1).keys);
+    const ended = pageOf(shards, index, { ...options, until: pages.at(-1).cursor, limit: undefined }, how);
+    expect([ended.keys, ended.cursor]).toEqual([pages.flatMap(({ keys }) => keys), null]);
     pages.push(next);
   }
   return { keys: pages.flatMap(({ keys }) => keys), isListed: pages.some(({ isListed }) => isListed) };
@@ -263,9 +265,13 @@ test("a damaged cursor gives at most a page of matches", () => {
   const shards = filled(modelOf(many(6, (n) => "ant ".repeat(1 + n))), RANKED);
   const options = { ...rankedQuery("ant"), limit: 2 };
   const signature = Buffer.from(pageOf(shards, RANKED, options).cursor, "base64url").subarray(0, 8);
-  const property = fc.property(fc.uint8Array({ maxLength: 12 }), fc.constantFrom("after", "before"), (bytes, side) => {
-    const given = { ...options, [side]: Buffer.concat([signature, bytes]).toString("base64url") };
-    expect(pageOf(shards, RANKED, given).keys.length).toBeLessThanOrEqual(2);
-  });
+  const property = fc.property(
+    fc.uint8Array({ maxLength: 12 }),
+    fc.constantFrom("after", "before", "until"),
+    (bytes, side) => {
+      const given = { ...options, [side]: Buffer.concat([signature, bytes]).toString("base64url") };
+      expect(pageOf(shards, RANKED, given).keys.length).toBeLessThanOrEqual(2);
+    },
+  );
   fc.assert(property, { seed: newSeed(), numRuns: 100 });
 });

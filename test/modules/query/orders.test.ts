@@ -126,6 +126,12 @@ test("the pages of every plan equal a sorted list, and each previous page is the
           expect(numbered.keys).toEqual(keys.slice(offset, offset + limit));
           const earlier = pageOf(shards, indexes, { ...options, before: numbered.previous }, how);
           expect(earlier.keys).toEqual(keys.slice(0, offset).slice(-limit));
+          for (let at = 0; at < pages.length - 1; at++) {
+            const start = pick % (at + 1);
+            const bounds = { after: pages[start - 1]?.cursor, until: pages[at].cursor, limit: undefined };
+            const ended = pageOf(shards, indexes, { ...options, ...bounds }, how);
+            expect([ended.keys, ended.cursor]).toEqual([keys.slice(start * limit, (at + 1) * limit), null]);
+          }
           const counted = caught(() => pageOf(shards, indexes, options, { ...how, isCount: true }));
           if (counted.code !== "NO_INDEX") expect(counted.count).toBe(keys.length);
           seen.merged += Number(first.source.fieldCount > 1);
@@ -210,12 +216,12 @@ test("any bytes in a cursor give a page of matches, or are refused", () => {
   const bytes = fc.array(fc.constantFrom(0, 1, 3, 0x10, 0x20, 0x30, 0x50, 0xaf, 0xcf, 0xdf, 0xfe, 0xff), {
     maxLength: 9,
   });
-  const property = fc.property(query, bytes, fc.boolean(), (options, position, isBefore) => {
+  const property = fc.property(query, bytes, fc.constantFrom("after", "before", "until"), (options, position, side) => {
     const { cursor } = caught(() => pageOf(shards, INDEXES, { ...options, limit: 1 }));
     if (!cursor) return;
     const signature = Buffer.from(cursor, "base64url").subarray(0, 8);
     const forged = Buffer.from([...signature, ...position]).toString("base64url");
-    const { keys } = pageOf(shards, INDEXES, { ...options, [isBefore ? "before" : "after"]: forged }, { visitsMax: 3 });
+    const { keys } = pageOf(shards, INDEXES, { ...options, [side]: forged }, { visitsMax: 3 });
     expect(keys.filter((key) => !matches(options.where, model.get(key)))).toEqual([]);
   });
   fc.assert(property, { seed: newSeed(), numRuns: scaled(600), includeErrorInReport: true });

@@ -36,6 +36,28 @@ test.skipIf(!hasRelease)("a node of the previous release accepts our join and ou
 });
 
 test.skipIf(!hasRelease)(
+  "a page ends with until in a shard of the previous release, whose own port refuses it",
+  async () => {
+    cluster = await TestCluster.start({ nodes: 2, founders: 1, shards: 1, workers: 0, program: build.main });
+    await cluster.restart(1, MAIN);
+    await until(async () => (await cluster.status(0))?.members.filter(({ connected }) => connected).length === 2);
+    using client = await cluster.client([0]);
+    for (const key of ["a", "b", "c"]) await client.command("SET", key, "{}");
+    const find = async (node: number, options: object) => {
+      const binary = await BinaryClient.open(cluster.clientPorts[node]);
+      const query = { bucket: "0", options: JSON.stringify(options), prefixes: [], takesMissing: true };
+      return await binary.call({ type: "find", deadlineMs: 60_000, ...query }).finally(() => binary.close());
+    };
+    const { cursor } = await find(0, { limit: 2 });
+    expect(await find(1, { until: cursor })).toMatchObject({
+      entries: [expect.anything(), expect.anything()],
+      cursor: null,
+    });
+    expect(await find(0, { until: cursor })).toMatchObject({ code: "INVALID_ARGUMENT" });
+  },
+);
+
+test.skipIf(!hasRelease)(
   "a restore into the previous release empties no bucket that its token cannot fill",
   async () => {
     cluster = await TestCluster.start({ nodes: 1, shards: 1, workers: 0, program: build.main });

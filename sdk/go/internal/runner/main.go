@@ -23,7 +23,7 @@ import (
 
 type step struct {
 	Op, Client, Bucket, Codec, Keys, Read, Name, Watch, Since, Field string
-	Function, After, Before                                          string
+	Function, After, Before, Until                                   string
 	OrderBy                                                          any
 	IncludeMissing                                                   *bool
 	User, Password, Token, CA, Trust, By, IfVersion                  string

@@ -11,7 +11,7 @@ import (
 func queryOf[K edb.Key](s step) edb.Query[K] {
 	q := edb.Query[K]{
 		Where: edb.Trusted(s.Where), Reverse: s.Reverse, IncludeMissing: s.IncludeMissing, Limit: s.Limit,
-		After: s.After, Before: s.Before, Prefix: keyIn[K](s.Prefix), Scan: s.Scan,
+		After: s.After, Before: s.Before, Until: s.Until, Prefix: keyIn[K](s.Prefix), Scan: s.Scan,
 	}
 	q.OrderBy, _ = s.OrderBy.(string)
 	fields, _ := s.OrderBy.([]any)

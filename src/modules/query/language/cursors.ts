@@ -1,6 +1,6 @@
 /**
- * A cursor is a position in the order of a plan, as text. `after` and `before` both leave that position out. Any
- * thread.
+ * A cursor is a position in the order of a plan, as text. `after` and `before` leave that position out, and `until`
+ * includes it. Any thread.
  *
  *   base64url of: 8 hex digits, the signature of the order; the position
  */
@@ -10,6 +10,7 @@ import { hasWords } from "../../../indexing/definition.ts";
 import type { OrderField, Scope } from "../../../indexing/query-types.ts";
 import { takesHighest } from "./filter.ts";
 
+export const NO_CURSOR = "after, before or until is not a cursor of this query, or its index has been dropped";
 const SIGNATURE_LENGTH = 8;
 /** No byte string is directly below another. So the key of such a position ends in these bytes. */
 const HIGHEST_END = "\xff".repeat(64);
@@ -53,7 +54,7 @@ export function cursorsOf(scope: Scope, { after, first, last }: PageEnds, sign: 
   return scope.isBackward ? { cursor: back, previous: onward } : { cursor: onward, previous: back };
 }
 
-function nextTo(position: string, isBelow: boolean): string {
+export function nextTo(position: string, isBelow: boolean): string {
   if (!isBelow) return `${position}\x00`;
   const last = position.charCodeAt(position.length - 1);
   return position.slice(0, -1) + (last > 0 ? String.fromCharCode(last - 1) + HIGHEST_END : "");

@@ -14,7 +14,7 @@ import {
 } from "../../../indexing/definition.ts";
 import type { HitFields } from "../../../indexing/hash-document.ts";
 import type { Aggregate, Filter, Scope, TotalsSink } from "../../../indexing/query-types.ts";
-import { parseCursor } from "./cursors.ts";
+import { NO_CURSOR, parseCursor } from "./cursors.ts";
 import { hasSearch } from "./filter.ts";
 import { NO_ORDER, type Order, orderOf } from "./order.ts";
 import { searchedField } from "./searchable-conditions.ts";
@@ -28,7 +28,7 @@ export const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** The same for a page with an offset, unless its port takes less. */
 const WHOLE_PAGE_BYTES_MAX = 32 * 1024 * 1024;
 // biome-ignore format: a list
-const OPTIONS = ["where", "orderBy", "reverse", "includeMissing", "limit", "offset", "after", "before", "keysOnly", "prefix", "index", "scan"];
+const OPTIONS = ["where", "orderBy", "reverse", "includeMissing", "limit", "offset", "after", "before", "until", "keysOnly", "prefix", "index", "scan"];
 
 type Options = Readonly<Record<string, unknown>>;
 
@@ -50,6 +50,8 @@ export interface Request {
   readonly scope: Scope;
   /** The result begins after this position, in the direction of the scope. */
   readonly after: string | null;
+  /** The page ends with this position. It is null for totals, and in a backward scope. */
+  readonly until: string | null;
   readonly wanted: WantedPage | TotalsSink;
 }
 
@@ -58,7 +60,7 @@ export interface Query extends Request {
   readonly order: Order;
   /** The first field of an order that a plain count has dropped, because it keeps all matches; otherwise null. */
   readonly ignoredOrder: Field | null;
-  /** The signature of the cursor; null without one. */
+  /** The signature of the cursors; null without one. */
   readonly signature: string | null;
   /** The query may read all keys. */
   readonly mayScan: boolean;
@@ -110,19 +112,17 @@ export function parseQuery(all: readonly IndexDefinition[], given: unknown, term
   const filter = filterWith(fieldsWith(covering, isSearchable));
   if (hashFields !== null && hasSearch(filter)) throw invalidArgument("search reads JSON values, not hashes");
   const { order, isOptional, ignoredOrder } = neededOrder(options, named, filter, terms.total);
-  const { after = null, before = null } = options;
-  if (after !== null && before !== null) throw invalidArgument("after and before exclude each other");
-  const cursor = after === null && before === null ? null : parseCursor(after ?? before);
-  const isBackward = before !== null;
+  const { after, until, signature, isBackward } = boundsOf(options, terms);
   const excluded = (given as Excluding)[EXCLUDED] ?? null;
   return {
     scope: { prefixes, excluded, hashFields, isReverse: order.isReverse !== isBackward, isBackward },
-    after: cursor?.position ?? null,
-    wanted: terms.total ? wantedTotals(terms.total, named, options) : wantedPage(options, terms, cursor !== null),
+    after,
+    until,
+    wanted: terms.total ? wantedTotals(terms.total, named, options) : wantedPage(options, terms, after !== null),
     filter,
     order,
     ignoredOrder,
-    signature: cursor?.signature ?? null,
+    signature,
     // Without conditions and an order, a scan of the keys reads only what it returns.
     mayScan: (flagOf(options, "scan") || (isOptional && conjunctsOf(filter).length === 0)) && !order.isRanked,
     namesIndex: named !== undefined,
@@ -130,6 +130,20 @@ export function parseQuery(all: readonly IndexDefinition[], given: unknown, term
     covering,
     filterWith,
   };
+}
+
+function boundsOf(
+  options: Options,
+  { total }: QueryTerms,
+): Pick<Query, "after" | "until" | "signature"> & Pick<Scope, "isBackward"> {
+  const { after = null, before = null, until = null } = options;
+  if (before !== null && (after ?? until) !== null)
+    throw invalidArgument(`${after === null ? "until" : "after"} and before exclude each other`);
+  const start = after === null && before === null ? null : parseCursor(after ?? before);
+  const end = until === null || total !== undefined ? null : parseCursor(until);
+  if (start !== null && end !== null && start.signature !== end.signature) throw invalidArgument(NO_CURSOR);
+  const signature = (start ?? end)?.signature ?? null;
+  return { after: start?.position ?? null, until: end?.position ?? null, signature, isBackward: before !== null };
 }
 
 function hashFieldsOf(named: IndexDefinition | undefined, options: Options, terms: QueryTerms): HitFields | null {
@@ -178,7 +192,7 @@ function wantedPage(options: Options, terms: QueryTerms, hasCursor: boolean): Wa
 }
 
 function limitOf(options: Options): number {
-  return countOf(options, "limit", [1, LIMIT_MAX], DEFAULT_LIMIT);
+  return countOf(options, "limit", [1, LIMIT_MAX], options["until"] ? LIMIT_MAX : DEFAULT_LIMIT);
 }
 
 function wantedTotals(total: AskedTotal, named: IndexDefinition | undefined, options: Options): TotalsSink {

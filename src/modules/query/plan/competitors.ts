@@ -78,7 +78,7 @@ function mergingPlans(first: IndexPlan, query: Query, sorted: readonly OrderFiel
   const at = isWalkOrder ? sorted.findIndex(({ field }) => isSameField(field, asked[0]!.field)) : 0;
   const fields = sorted.slice(0, at);
   const start = fields.map(({ intervals }) => (intervals![0] ? cutInterval(intervals![0]).low : "")).join("");
-  if (query.after?.startsWith(start) === false) return [];
+  if (query.after?.startsWith(start) === false || query.until?.startsWith(start) === false) return [];
   const leading = { ...asked[0]!, isLastIfAbsent: sorted[at]!.isLastIfAbsent === true };
   const order = { ...query.order, isList: true, fields: isWalkOrder ? [leading, ...sorted.slice(at + 1)] : asked };
   return plansOn(query.covering, { ...query, order, mayScan: true }, isWalkOrder ? 1 : asked.length)

@@ -43,13 +43,14 @@ export function mapped(scan: Walk, ownStart: string, start: string): MappedScan 
   };
 }
 
-/** The scans that have hits after the position, in the direction of the scope. Each is made when it is needed. */
+/** The scans that have hits between the positions, in the direction of the scope. Each is made when it is needed. */
 export function* sequenceOf(source: NullsLast, request: Request): Generator<MappedScan, void> {
-  const { scope, after } = request;
+  const { scope, after, until } = request;
   const start = nullsStart(source);
   const own: MappedScan["own"] = (position) => (position?.startsWith(start) ? null : position);
   const values = { scan: source.scan, own, shown: null };
   if (beginsWithValues(source, request)) yield values;
+  if (until !== null && !until.startsWith(start) && comesBefore(until, start, scope.isReverse)) return;
   if (after === null || after.startsWith(start) || areAllNulls(source) || comesBefore(after, start, scope.isReverse))
     yield nullsScan(source, scope, start);
   if (scope.isBackward && !areAllNulls(source)) yield values;

@@ -5,6 +5,7 @@
 import { invalidArgument } from "../../../core/errors.ts";
 import type { IndexDefinition } from "../../../indexing/definition.ts";
 import { ABOVE_ALL } from "../../../indexing/value-format.ts";
+import { NO_CURSOR } from "../language/cursors.ts";
 import { hasSearch } from "../language/filter.ts";
 import { NO_ORDER } from "../language/order.ts";
 import { fieldsWith, parseQuery, type Query, type QueryTerms } from "../language/query.ts";
@@ -14,8 +15,6 @@ import { foldedFilter, type IndexPlan, plansOn, plansOnMissing, SINGLE_SCORE } f
 import { noPlan, requireRanked } from "./no-plan.ts";
 import { keyRanges } from "./nulls-last.ts";
 import { type Plan, signatureOfSource } from "./sources.ts";
-
-export const NO_CURSOR = "after or before is not a cursor of this query, or its index has been dropped";
 
 export interface PlannedQuery {
   readonly query: Query;

@@ -44,11 +44,12 @@ export function findMethods(callerOf: CallerOf): FindMethods {
         previous: previous ?? "",
         index: index ?? "",
         offset: request.offset,
+        until: request.until,
         examined: BigInt(examined),
       };
     },
     async count(request, context) {
-      const query = queryOf({ ...request, after: "", before: "" });
+      const query = queryOf({ ...request, after: "", before: "", until: "" });
       const { count, index } = await askAbout(callerOf(context), "countFound", query);
       return { count: BigInt(count), index: index ?? "" };
     },
@@ -87,12 +88,13 @@ function filterOf(
 }
 
 function queryOf(request: proto.FindRequest) {
-  const { orderFields, reverse, includeMissing, limit, offset, after, before, scan, keysOnly } = request;
+  const { orderFields, reverse, includeMissing, limit, offset, after, before, until, scan, keysOnly } = request;
   if (request.orderBy !== "" && orderFields.length > 0)
     throw invalidArgument("order_by and order_fields exclude each other");
   const listed = orderFields.map((one) => ({ field: one.field, reverse: one.reverse }));
   const orderBy = listed.length > 0 ? listed : request.orderBy || undefined;
-  const page = { limit: limit || undefined, after: after || undefined, before: before || undefined };
+  const cursors = { after: after || undefined, before: before || undefined, until: until || undefined };
+  const page = { limit: limit || undefined, ...cursors };
   return filterOf(request, { ...page, orderBy, offset, reverse, includeMissing, scan, keysOnly });
 }
 

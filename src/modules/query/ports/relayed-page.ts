@@ -2,6 +2,7 @@
  * Hands a query on a bucket in one shard to that shard, and the shard's page to the client, both unread. Most pages go
  * this way, so it uses callbacks, and runs a generator only if it has to wait for its turn. Main thread only.
  */
+import { Feature } from "../../../cluster/api/features.ts";
 import { type BucketRef, layoutOf } from "../../../cluster/api/request.ts";
 import { supports } from "../../../core/bucket-kinds.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
@@ -71,6 +72,7 @@ function send(requester: Requester, bucket: BucketRef | null, sent: SentQuery, d
   if (requester.isAbandoned()) return done(ABANDONED);
   if (bucket === null) return goOn();
   const indexes = actor.coordinator.partOf(NodeIndexes);
+  const { features } = actor.coordinator;
   const { seed } = bucket;
   const layout = layoutOf(bucket);
   const query: FindQuery = {
@@ -84,6 +86,8 @@ function send(requester: Requester, bucket: BucketRef | null, sent: SentQuery, d
   indexes.submit({ bucket, shard: shardsOf(bucket)[0]!, query, account, awaitsWrites }, (answer) => {
     // After a move, the shard may have answered for keys that it no longer has.
     if (layoutOf(bucket) !== layout) goOn();
+    // A shard of 0.11.0 refuses an option that it does not know, but takes the steps that this node plans for it.
+    else if (isError(answer) && answer.code === "INVALID_ARGUMENT" && !features.isAgreed(Feature.querySteps)) goOn();
     else if (isError(answer)) done(inBucket(bucket, new EnvelopeError(answer.code, answer.message)));
     else if (bucket.seed !== seed) done(CREATED_ANEW);
     else if ("rounds" in answer) goOn(begunIn(bucket, answer));

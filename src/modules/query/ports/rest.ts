@@ -74,6 +74,7 @@ const PAGE = z.strictObject({
   offset: z.int().min(0).optional().describe("Skips so many matches. It is refused beside a cursor."),
   after: z.string().nullable().optional().describe("The cursor of the previous page."),
   before: z.string().nullable().optional().describe("The field previous of the next page."),
+  until: z.string().nullable().optional().describe("A cursor with which the page ends, without the default limit."),
   keysOnly: z.boolean().optional(),
 });
 const GROUP_VALUE = z.unknown().describe("A string, number or boolean.");
@@ -128,7 +129,7 @@ export const FIND_ROUTES: readonly Route[] = [
     body: PAGE,
     reply: z.object({
       entries: z.array(ENTRY),
-      cursor: z.string().nullable().describe("Null on the last page."),
+      cursor: z.string().nullable().describe("Null on the last page, and on one that has reached until."),
       previous: z.string().nullable().describe("Null on the first page."),
       index: USED,
       examined: z.int().describe("The values that were read for this page."),
@@ -230,5 +231,6 @@ function indexJson(index: ReplyIndex): z.input<typeof INDEX> {
 
 /** An empty cursor is no cursor. */
 function splitPage(body: z.infer<typeof PAGE>): ReturnType<typeof split> {
-  return split({ ...body, after: body.after || null, before: body.before || undefined });
+  const { after, before, until } = body;
+  return split({ ...body, after: after || null, before: before || undefined, until: until || undefined });
 }

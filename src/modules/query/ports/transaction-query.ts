@@ -13,14 +13,14 @@ import { type Entry, entriesOf, type IndexPart, partsOf, WIDE } from "../../../i
 import { isUnready } from "../../../indexing/index-reads.ts";
 import { documentOf } from "../../../indexing/json-document.ts";
 import type { QueryAnswer, QueryStep, Scope } from "../../../indexing/query-types.ts";
-import { type Range, rangeOfPrefix, restOf } from "../../../indexing/rows.ts";
+import { rangeOfPrefix } from "../../../indexing/rows.ts";
 import type { PendingVersion } from "../../../keys/transaction-context.ts";
 import { orThrow, type Result } from "../../../record/result.ts";
 import { NodeIndexes } from "../node.ts";
-import { MergedOrder } from "../run/merged-order.ts";
 import type { Query } from "../language/query.ts";
-import type { Plan, Walk } from "../plan/sources.ts";
+import type { Plan } from "../plan/sources.ts";
 import { keptAnswer, queryStep } from "../run/query-step.ts";
+import { rangesOf } from "../run/scan-run.ts";
 import { WrittenRows } from "../run/written-rows.ts";
 import type { Requester, Within } from "./shard-reads.ts";
 
@@ -135,21 +135,6 @@ class TransactionQuery implements Within {
 
 function unranked({ isRanked: _, ...index }: IndexDefinition): IndexDefinition {
   return index;
-}
-
-/** A page depends only on the entries after its cursor, up to and including the first hit that it has no room for. */
-function rangesOf(scan: Walk, scope: Scope, after: string | null, before: string | null): readonly Range[] {
-  const { head, ranges, sorted } = scan;
-  const { isReverse } = scope;
-  if (scan.kind === "merge") return new MergedOrder(scan, scope).covering(after, before);
-  if (sorted !== null) return ranges;
-  const lowest = isReverse ? before : after;
-  const highest = isReverse ? after : before && `${before}\x00`;
-  return ranges.flatMap((whole) => {
-    const range = highest === null ? whole : restOf(whole, head + highest, true);
-    if (range === null || lowest === null || head + lowest <= range.low) return range ?? [];
-    return range.high !== "" && range.high <= head + lowest ? [] : { low: head + lowest, high: range.high };
-  });
 }
 
 function spanReader(indexes: NodeIndexes, bucket: BucketRef, account: QueryView["account"]): Covered["read"] {

@@ -43,7 +43,8 @@ export function firstSteps(
   const { scope, after, wanted } = query;
   const { source, index } = plans[0]!;
   const scan = source.kind === "nullsLast" && beginsWithValues(source, query) ? source.scan : source;
-  const mayBePage = local.shards.length === 1 && wanted.kind === "page" && wanted.offset === 0 && !scope.isBackward;
+  const isOpenEnded = query.until === null && !scope.isBackward;
+  const mayBePage = local.shards.length === 1 && wanted.kind === "page" && wanted.offset === 0 && isOpenEnded;
   if (!mayBePage || (scan.kind !== "keys" && scan.kind !== "ranges") || scan.sorted !== null)
     return firstRounds(planned, local, null);
   const hasCompetitors = planned.competitorsOf(plans[0]!).length > 0;

@@ -5,6 +5,8 @@
 import { byteString } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import type { Hit, QueryAnswer, Scan, ShardStep } from "../../../indexing/query-types.ts";
+import { nextTo } from "../language/cursors.ts";
+import { comesBefore } from "../language/filter.ts";
 import { PAGE_BYTES_MAX, type Request, type WantedPage } from "../language/query.ts";
 import type { MappedScan } from "../plan/nulls-last.ts";
 import { fieldsOf, Totals } from "../totals/totals.ts";
@@ -31,7 +33,7 @@ export interface Page {
 /** The page depends on the documents of a scan between these of its positions. Null is no bound. */
 export interface Covered extends Pick<MappedScan, "scan" | "lacking"> {
   readonly after: string | null;
-  /** The first hit after the page. */
+  /** The first hit after the page, or else `until`. */
   readonly before: string | null;
 }
 
@@ -41,7 +43,7 @@ export interface Covered extends Pick<MappedScan, "scan" | "lacking"> {
  */
 export function stepOf(
   scan: Scan,
-  { scope, after, wanted }: Request,
+  { scope, after, until, wanted }: Request,
   hitCount = 0,
   earlierCount = 0,
 ): ShardStep["step"] {
@@ -53,7 +55,12 @@ export function stepOf(
     roomCount: limit + 1 - hitCount,
     keysOnly,
   } as const;
-  return { scope, scan, sink, from: null, after, before: null };
+  return { scope, scan, sink, from: null, after, before: until === null ? null : nextTo(until, scope.isReverse) };
+}
+
+/** Whether the position comes after the end of the page. */
+export function isBeyond({ scope, until }: Request, position: string): boolean {
+  return until !== null && comesBefore(until, position, scope.isReverse);
 }
 
 export class Gathered {
@@ -79,7 +86,7 @@ export class Gathered {
 
   /** Throws TOO_LARGE. */
   add(answers: readonly QueryAnswer[], shown: MappedScan["shown"]): void {
-    const { scope, wanted } = this.request;
+    const { scope, until, wanted } = this.request;
     const filled = this.hits.length > 0 ? [this.hits] : [];
     for (const { hits, matchCount, totals } of answers) {
       if (hits.length > 0) filled.push(shown ? hits.map((hit) => ({ ...hit, position: shown(hit.position) })) : hits);
@@ -87,7 +94,9 @@ export class Gathered {
       this.#totals?.add(totals!);
     }
     if (wanted.kind === "totals") return;
-    const all = merged(filled, scope.isReverse);
+    const found = merged(filled, scope.isReverse);
+    // The bound of a step only saves work, because no position is directly below another.
+    const all = until === null ? found : found.filter(({ position }) => !isBeyond(this.request, position));
     const count = fittingCount(all, wanted);
     this.hits = count === all.length ? all : all.slice(0, count);
     this.before = all[count]?.position ?? this.before;

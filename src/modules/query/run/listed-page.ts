@@ -14,7 +14,7 @@ import { Intersection, type ShardCandidate } from "../text/intersection.ts";
 import { listTerms, type TermList } from "../text/posting-lists.ts";
 import { byScore, NO_SCORE, statisticsIn, statisticsOf, statisticsText } from "../text/relevance.ts";
 import { fieldsOf } from "../totals/totals.ts";
-import { Gathered, type Page, stepOf } from "./gathered.ts";
+import { Gathered, isBeyond, type Page, stepOf } from "./gathered.ts";
 import { runScan, wideScan } from "./scan-run.ts";
 
 /** The candidates of one batch, and the characters of their keys and values. */
@@ -26,16 +26,18 @@ const UNSORTED_CANDIDATES_MAX = 1024;
 /** The lists of a later page may be so much longer than those of a first one, because they may have grown since. */
 const LATER_SLACK = 2;
 const OUTDATED = "a term has become too common for this cursor; begin with the first page";
+const OTHER_RANKS = "after and until rank by different statistics; take until from a page that follows after";
 
 /** A page in the order `$relevance`. Throws INVALID_ARGUMENT. */
 export function* rankedPage(source: RankedLists, shards: readonly number[], request: Request): Rounds<Page> {
   const { scan, terms } = source;
-  const { scope, after } = request;
+  const { scope, after, until } = request;
   const gathered = new Gathered(request);
-  const known = after === null ? null : statisticsIn(after, terms.length);
+  const known = after === null && until === null ? null : statisticsIn(after ?? until!, terms.length);
   // A position without statistics comes before all hits. An empty search with an offset gives one.
   if (after !== null && known === null)
     return scope.isReverse ? gathered.page([]) : yield* rankedPage(source, shards, { ...request, after: null });
+  if (known !== null && until?.startsWith(statisticsText(known)) === false) throw invalidArgument(OTHER_RANKS);
   const wanted = terms.filter((_, at) => known?.weights[at] !== 0).map((term) => ({ term, gives: "ranks" as const }));
   const slack = known === null ? 1 : LATER_SLACK;
   const { lists, wideShards } = yield* listTerms({ head: scan.head, scope, terms: wanted, slack }, shards);
@@ -52,7 +54,7 @@ export function* rankedPage(source: RankedLists, shards: readonly number[], requ
   yield* readBatches(candidateScan(scan, lists, [], true), shards, candidates, gathered);
   const wide = mapped(wideScan(scan, []), "", start + NO_SCORE);
   const reachesWide = scope.isReverse ? wide.own(after) !== null : gathered.before === null;
-  if (reachesWide) yield* runScan(wide, wideShards, gathered, 0);
+  if (reachesWide && !isBeyond(request, start + NO_SCORE)) yield* runScan(wide, wideShards, gathered, 0);
   return gathered.page([]);
 }
 
@@ -79,7 +81,7 @@ export function* listedPage(source: PostingLists, shards: readonly number[], req
     : unread.values().map((one) => found.candidateOf(one, null));
   yield* readBatches(reading, shards, candidates, gathered);
   yield* runScan(unmapped(wideScan(scan, sortedFieldsOf(scan))), wideShards, gathered, 0);
-  return gathered.page([{ scan, after, before: gathered.before }]);
+  return gathered.page([{ scan, after, before: gathered.before ?? request.until }]);
 }
 
 /** The scan of a batch, without its candidates. */
@@ -94,7 +96,7 @@ function candidateScan(
   return { kind: "candidates", head, filter, sorted, list: [], unlisted, areSorted };
 }
 
-/** If the candidates are already sorted, reading stops when the page is full. */
+/** If the candidates are already sorted, reading stops when the page is full, or at `until`. */
 function* readBatches(
   scan: CandidateScan,
   shards: readonly number[],
@@ -103,19 +105,22 @@ function* readBatches(
 ): Rounds<void> {
   const { request } = gathered;
   let wantedCount = scan.areSorted && request.wanted.kind === "page" ? request.wanted.limit + 1 : BATCH_CANDIDATES_MAX;
+  const isWanted = ({ candidate: [key, values] }: ShardCandidate): boolean =>
+    !scan.areSorted || !isBeyond(request, values + key);
   // Only the first step of a page keeps other requests waiting.
   let from: string | null = null;
   for (; !scan.areSorted || gathered.before === null; wantedCount *= BATCH_GROWTH) {
-    const batch = Map.groupBy(nextBatch(candidates, wantedCount), ({ shard }) => shard);
+    const batch = Map.groupBy(nextBatch(candidates, wantedCount).filter(isWanted), ({ shard }) => shard);
     if (batch.size === 0) return;
     let queues = shards.flatMap((shard) => {
       const list = batch.get(shard)?.map(({ candidate }) => candidate);
       return list === undefined ? [] : { shard, list };
     });
     for (; queues.length > 0; from = "") {
+      const { before } = gathered;
       const answers = yield queues.map(({ shard, list }) => ({
         shard,
-        step: { ...stepOf({ ...scan, list }, request, gathered.hitCount), from, before: gathered.before },
+        step: { ...stepOf({ ...scan, list }, request, gathered.hitCount), from, ...(before !== null && { before }) },
       }));
       gathered.add(answers, null);
       queues = queues.flatMap(({ shard, list }, at) => {

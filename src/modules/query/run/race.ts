@@ -83,7 +83,7 @@ export function firstWasteMax(hasCompetitors: boolean): number {
 export function fingerprintOf({ query, plans, competitorsOf }: PlannedQuery): number {
   const sources = [...plans, ...competitorsOf(plans[0]!)].map(({ source }) => source);
   const bytes = bytesOfString(
-    JSON.stringify([query.scope, query.after, { ...query.wanted, wholeBytesMax: 0 }, sources]),
+    JSON.stringify([query.scope, query.after, query.until, { ...query.wanted, wholeBytesMax: 0 }, sources]),
   );
   return murmur3(bytes, 0, bytes.length, 0) >>> 0;
 }

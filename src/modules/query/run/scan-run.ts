@@ -1,11 +1,13 @@
 /** Runs one scan in all shards, and the scans of the wide and mistyped documents that the shards report. Any thread. */
 import { WIDE } from "../../../indexing/entry-format.ts";
-import type { MergeScan, OrderField, QueryAnswer, RangeScan, Rounds } from "../../../indexing/query-types.ts";
-import { type Range, rangeOfPrefix } from "../../../indexing/rows.ts";
+import type { MergeScan, OrderField, QueryAnswer, RangeScan, Rounds, Scope } from "../../../indexing/query-types.ts";
+import { type Range, rangeOfPrefix, restOf } from "../../../indexing/rows.ts";
+import { nextTo } from "../language/cursors.ts";
 import { comesBefore } from "../language/filter.ts";
 import type { MappedScan } from "../plan/nulls-last.ts";
 import { sortedFieldsOf, type Walk } from "../plan/sources.ts";
 import { type Covered, type Gathered, stepOf } from "./gathered.ts";
+import { MergedOrder } from "./merged-order.ts";
 
 /** A scan that is under way in one shard. */
 interface Scanning {
@@ -18,12 +20,16 @@ interface Scanning {
 
 /** `earlierCount` of the gathered hits come before all of the scan. */
 export function* runScan(
-  { scan, own, shown, lacking }: MappedScan,
+  { scan: whole, own, shown, lacking }: MappedScan,
   shards: readonly number[],
   gathered: Gathered,
   earlierCount = gathered.hits.length,
 ): Rounds<Covered> {
-  const request = { ...gathered.request, after: own(gathered.request.after) };
+  const until = own(gathered.request.until);
+  const request = { ...gathered.request, after: own(gathered.request.after), until };
+  // A step only tests its hits against its bound, but it reads nothing beyond its ranges.
+  const isCut = until !== null && whole.sorted === null;
+  const scan = isCut ? { ...whole, ranges: rangesOf(whole, request.scope, null, until) } : whole;
   const isPast = ({ scan, from }: Scanning, before: string | null): boolean =>
     scan.sorted === null &&
     from !== null &&
@@ -34,13 +40,28 @@ export function* runScan(
   while (open.length > 0) {
     const answers = yield open.map(({ shard, scan, from, earlierCount }) => ({
       shard,
-      step: { ...stepOf(scan, request, gathered.hitCount, earlierCount), from, before },
+      step: { ...stepOf(scan, request, gathered.hitCount, earlierCount), from, ...(before !== null && { before }) },
     }));
     gathered.add(answers, shown);
     before = own(gathered.before);
     open = open.flatMap((one, at) => nextScans(one, answers[at]!)).filter((one) => !isPast(one, before));
   }
-  return { scan, after: request.after, before, ...(lacking && { lacking }) };
+  return { scan, after: request.after, before: before ?? until, ...(lacking && { lacking }) };
+}
+
+/** The entries on which the hits depend that follow `after`, up to and including `before`. */
+export function rangesOf(scan: Walk, scope: Scope, after: string | null, before: string | null): readonly Range[] {
+  const { head, ranges, sorted } = scan;
+  const { isReverse } = scope;
+  if (scan.kind === "merge") return new MergedOrder(scan, scope).covering(after, before);
+  if (sorted !== null) return ranges;
+  const lowest = isReverse ? before : after;
+  const highest = isReverse ? after : before === null ? null : nextTo(before, false);
+  return ranges.flatMap((whole) => {
+    const range = highest === null ? whole : restOf(whole, head + highest, true);
+    if (range === null || lowest === null || head + lowest <= range.low) return range ?? [];
+    return range.high !== "" && range.high <= head + lowest ? [] : { low: head + lowest, high: range.high };
+  });
 }
 
 /** The scan of the wide documents that have the same head. */

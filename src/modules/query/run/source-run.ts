@@ -72,8 +72,11 @@ function* runSequence(scans: Iterable<MappedScan>, shards: readonly number[], re
 }
 
 function* prefixedPage({ source, start }: Prefixed, shards: readonly number[], request: Request): Rounds<Page> {
-  const { after } = request;
-  assert(after === null || after.startsWith(start), "a prefixed source is planned only for a cursor of its own");
-  const page = yield* pageOf(source, shards, { ...request, after: after?.slice(start.length) ?? null });
+  const { after, until } = request;
+  const own = (position: string | null): string | null => {
+    assert(position === null || position.startsWith(start), "a prefixed source is planned only for cursors of its own");
+    return position?.slice(start.length) ?? null;
+  };
+  const page = yield* pageOf(source, shards, { ...request, after: own(after), until: own(until) });
   return { ...page, after, hits: page.hits.map((hit) => ({ ...hit, position: start + hit.position })) };
 }

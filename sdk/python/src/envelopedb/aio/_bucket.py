@@ -181,13 +181,15 @@ class Bucket(Keys[T]):
         reverse: bool = False,
         include_missing: bool | None = None,
         limit: int | None = None,
+        until: str | None = None,
         prefix: Key = b"",
         index: str | None = None,
         scan: bool = False,
     ) -> AsyncIterator[Entry[T]]:
         """Yields the entries whose JSON values match. With `scan`, it reads all keys if no index fits.
 
-        Values that lack a field of the order come last, unless `include_missing` is False.
+        Values that lack a field of the order come last, unless `include_missing` is False. `until` takes the cursor of
+        a page, and ends the loop with that position.
         """
         left = 2**53 if limit is None else arguments.whole("limit", limit, 0, 2**53)
         options = {"where": where, "order_by": order_by, "reverse": reverse, "index": index, "scan": scan}
@@ -196,7 +198,8 @@ class Bucket(Keys[T]):
         seen: set[bytes] = set()
         while left > 0:
             size = min(left, _FIND_PAGE_ENTRIES)
-            query = arguments.query(prefix, **options, include_missing=include_missing, limit=size, after=cursor)
+            place = {"limit": size, "after": cursor, "until": until or None}
+            query = arguments.query(prefix, **options, include_missing=include_missing, **place)
             entries, cursor = (await self._found(query))[:2]
             entries = [fields for fields in entries if fields[0] not in seen]
             left = 0 if cursor is None else left - len(entries)
@@ -217,13 +220,17 @@ class Bucket(Keys[T]):
         limit: int | None = None,
         after: str | None = None,
         before: str | None = None,
+        until: str | None = None,
         prefix: Key = b"",
         index: str | None = None,
         scan: bool = False,
     ) -> Page[T]:
-        """Returns one page of `find`, of 100 entries by default. `after` or `before` takes a cursor of another page."""
+        """Returns one page of `find`, of 100 entries by default. `after` or `before` takes a cursor of another page.
+
+        With `until`, the page ends at that cursor and has no default limit. Its own cursor is None if it has got there.
+        """
         order = {"order_by": order_by, "reverse": reverse, "include_missing": include_missing}
-        place = {"limit": limit, "after": after or None, "before": before or None}
+        place = {"limit": limit, "after": after or None, "before": before or None, "until": until or None}
         query = arguments.query(prefix, where=where, index=index, scan=scan, **order, **place)
         await runtime.arguments_taken()
         found = await self._found(query)
