@@ -1,4 +1,4 @@
-/** Pages that an embedded database reads without a request: beside the program's writes, and with unchecked values. */
+/** Pages and totals that an embedded database reads without a request: beside writes, and with unchecked values. */
 import { expect, spyOn, test } from "bun:test";
 import { Router } from "../../src/cluster/router.ts";
 import { Random } from "../../src/core/random.ts";
@@ -36,6 +36,50 @@ test("a page waits for the earlier writes, and then needs no request", async () 
   expect(keysOf({ entries: await Array.fromAsync(bucket.find(QUERY)) })).toEqual(["b"]);
   await Promise.all(writes);
   expect(sent.mock.calls.filter(([{ type }]) => type === "find")).toEqual([]);
+});
+
+test.each([1, 3])("counts and other totals need no request, with %d shards", async (shards) => {
+  await using made = await numbers({ shards });
+  const { bucket } = made;
+  await bucket.putMany(Array.from({ length: 9 }, (_, n) => [`k${n}`, { n: n % 2 }]));
+  using sent = spyOn(EmbeddedChannel.prototype, "send");
+  const found = bucket.find(QUERY);
+  expect([await bucket.find({}).count(), await found.count(), await found.sum("n")]).toEqual([9, 9, 4]);
+  expect([...(await found.countBy("n")).values()]).toEqual([5, 4]);
+  expect([...(await found.max("n", { by: "n" })).values()]).toEqual([0, 1]);
+  expect(sent).not.toHaveBeenCalled();
+});
+
+test("a total sees the earlier writes, and a request reports its errors", async () => {
+  await using made = await numbers();
+  const { bucket } = made;
+  const write = bucket.put("a", { n: 1 });
+  expect(await bucket.find(QUERY).count()).toBe(1);
+  await write;
+  await expect(bucket.find({ where: { m: 1 } }).count()).rejects.toThrow('in the bucket "0"');
+});
+
+test("a request continues a long total, and repeats none of its steps", async () => {
+  await using made = await numbers({ shards: 1 });
+  const { bucket } = made;
+  await bucket.putMany(Array.from({ length: 200 }, (_, n) => [`k${n}`, { n, m: 1 }]));
+  using _ = limitVisits(40);
+  using parsed = spyOn(JsonDocument.prototype, "parse");
+  using sent = spyOn(EmbeddedChannel.prototype, "send");
+  expect(await bucket.find(QUERY).sum("m")).toBe(200);
+  expect(sent).toHaveBeenCalledTimes(1);
+  expect(parsed).toHaveBeenCalledTimes(200);
+});
+
+test("a loop of totals lets timers run", async () => {
+  await using made = await numbers();
+  let hasRun = false;
+  await made.bucket.find(QUERY).count();
+  setTimeout(() => {
+    hasRun = true;
+  });
+  for (let calls = 0; !hasRun && calls < 1e6; calls++) await made.bucket.find(QUERY).count();
+  expect(hasRun).toBe(true);
 });
 
 test("`close` lets a waiting page finish, also one of several steps, and refuses a later one", async () => {

@@ -5,10 +5,12 @@ import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts"
 import { runCatching, type Waiting } from "../../../core/waiting.ts";
 import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
 import { FIND_REQUESTS, type FindRequest, isOutdatedQuery, unpackVector } from "../../../wire/find-request-format.ts";
+import type { AskedAggregate, AskedTotal } from "../language/query.ts";
 import { sentOptions } from "../language/sent-options.ts";
+import type { Answered } from "../run/race.ts";
 import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } from "./indexes.ts";
 import { nearest } from "./nearest.ts";
-import { aggregate, countFound, countFoundBy, explain, find, findSent } from "./queries.ts";
+import { aggregatedOf, countedOf, explain, find, findSent, groupedOf, type SentQuery, totalOf } from "./queries.ts";
 import { inTransaction } from "./transaction-query.ts";
 import type { Requester } from "./shard-reads.ts";
 import { actorOf, bucketNameProblem, failureOf } from "../../../server/binary/bucket-requests.ts";
@@ -27,6 +29,9 @@ export interface Unsent {
   /** The longest reply that the clients of that port accept. */
   readonly replyBytesMax?: number;
 }
+
+/** A request for a count, for the counts of the groups of a field, or for an aggregate. */
+export type TotalRequest = SentQuery & ({ readonly field?: string } | AskedAggregate);
 
 export const FIND_HANDLERS = handlersFor(FIND_REQUESTS, (session, id, sent, deadlineMs) => {
   const { coordinator, pending, sink, guard } = session;
@@ -83,13 +88,13 @@ export function* findRequest(requester: Requester, request: FindRequest, options
       return yield* find(requester, options);
     case "countFound":
     case "countFoundIn":
-      return { type: "counted", ...(yield* countFound(requester, options)) };
     case "countFoundBy":
     case "countFoundByIn":
-      return { type: "grouped", ...(yield* countFoundBy(requester, request.field, options)) };
     case "aggregate":
-    case "aggregateIn":
-      return { type: "aggregated", ...(yield* aggregate(requester, request, options)) };
+    case "aggregateIn": {
+      const total = totalAskedBy(request);
+      return totalReply(total, yield* totalOf(requester, total, options, (request as SentQuery).begun));
+    }
     case "explain":
       return { type: "document", json: utf8(JSON.stringify(yield* explain(requester, options))) };
     case "nearest":
@@ -99,16 +104,30 @@ export function* findRequest(requester: Requester, request: FindRequest, options
   }
 }
 
+export function totalAskedBy(request: TotalRequest): AskedTotal {
+  if ("function" in request) return request;
+  return { function: "count", by: request.field ?? null };
+}
+
+export function totalReply(total: AskedTotal, answered: Answered): BinaryReply {
+  if (total.function !== "count") return { type: "aggregated", ...aggregatedOf(total, answered) };
+  return total.by === null ? { type: "counted", ...countedOf(answered) } : { type: "grouped", ...groupedOf(answered) };
+}
+
 /** Throws INVALID_ARGUMENT and TOO_LARGE. */
 export function optionsOf(request: FindRequest): object {
   if (!("options" in request)) return {};
-  const { options, prefixes } = request;
-  const problem = lengthProblem(options);
-  if (problem !== null) throw problem;
-  const given = sentOptions(options, prefixes);
+  const given = checkedOptions(request);
   if (request.type !== "nearest") return given;
   if (request.vector.length > VECTOR_BYTES_MAX) throw invalidArgument("the vector is longer than that of any index");
   return { ...given, field: request.field, vector: unpackVector(request.vector) };
+}
+
+/** Throws INVALID_ARGUMENT and TOO_LARGE. */
+export function checkedOptions({ options, prefixes }: SentQuery): object {
+  const problem = lengthProblem(options);
+  if (problem !== null) throw problem;
+  return sentOptions(options, prefixes);
 }
 
 function lengthProblem(options: string): EnvelopeError | null {

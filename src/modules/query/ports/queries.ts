@@ -71,27 +71,39 @@ function plannedPage(requester: Requester, options: unknown, begun?: Begun): Wai
 
 /** Counts the documents that `find` would give on all its pages. */
 export function* countFound(requester: Requester, options: unknown): Waiting<Counted> {
-  const { page, index } = yield* totalOf(requester, { function: "count", by: null }, options);
-  return { count: page.matchCount, index };
+  return countedOf(yield* totalOf(requester, { function: "count", by: null }, options));
 }
 
 /** Counts the same documents by the values that they have in a field. */
 export function* countFoundBy(requester: Requester, by: string, options: object): Waiting<Grouped> {
-  const { groups, index } = yield* aggregate(requester, { function: "count", by }, options);
-  return { groups: groups.map(({ value, result }) => ({ value, count: Number(result) })), index };
+  return groupedOf(yield* totalOf(requester, { function: "count", by }, options));
 }
 
 /** A total that reads fields of the same documents. */
 export function* aggregate(requester: Requester, total: AskedTotal, options: object): Waiting<Aggregated> {
-  const { page, index } = yield* totalOf(requester, total, { ...options, after: null });
-  const results = page.totals!.results();
-  if (total.by === null) return { result: results[0]![1], groups: [], index };
-  return { result: null, groups: results.map(([value, result]) => ({ value: jsonOfValue(value), result })), index };
+  return aggregatedOf(total, yield* totalOf(requester, total, options));
 }
 
-function totalOf(requester: Requester, total: AskedTotal, options: unknown): Waiting<Answered> {
+/** It continues from the steps that are `begun`. Only a plain count takes a cursor. */
+export function totalOf(requester: Requester, total: AskedTotal, given: unknown, begun?: Begun): Waiting<Answered> {
+  const options = total.function === "count" && total.by === null ? given : { ...(given as object), after: null };
   const task = readingTask(requester, "find|count");
-  return performing(requester, task, (bucket) => answer(requester, bucket, options, { total }));
+  return performing(requester, task, (bucket) => answer(requester, bucket, options, { total, begun }));
+}
+
+export function countedOf({ page, index }: Answered): Counted {
+  return { count: page.matchCount, index };
+}
+
+export function groupedOf({ page, index }: Answered): Grouped {
+  const results = page.totals!.results();
+  return { groups: results.map(([value, result]) => ({ value: jsonOfValue(value), count: Number(result) })), index };
+}
+
+export function aggregatedOf({ by }: AskedTotal, { page, index }: Answered): Aggregated {
+  const results = page.totals!.results();
+  if (by === null) return { result: results[0]![1], groups: [], index };
+  return { result: null, groups: results.map(([value, result]) => ({ value: jsonOfValue(value), result })), index };
 }
 
 /** The plans of a page as text. It reads no shard of the bucket. */

@@ -15,7 +15,7 @@ import { signatureOfSource } from "../plan/sources.ts";
 import { stepOf } from "./gathered.ts";
 import { takesAllJson } from "./key-scan.ts";
 import { keptAnswer } from "./query-step.ts";
-import { fingerprintOf, firstWasteMax, race } from "./race.ts";
+import { type Answered, fingerprintOf, firstWasteMax, race } from "./race.ts";
 
 /** The hits of several steps. One for the thread. */
 const MERGED = new PageBuffer();
@@ -46,7 +46,7 @@ export function firstSteps(
   const isOpenEnded = query.until === null && !scope.isBackward;
   const mayBePage = local.shards.length === 1 && wanted.kind === "page" && wanted.offset === 0 && isOpenEnded;
   if (!mayBePage || (scan.kind !== "keys" && scan.kind !== "ranges") || scan.sorted !== null)
-    return firstRounds(planned, local, null);
+    return pageOf(firstRounds(planned, local));
   const hasCompetitors = planned.competitorsOf(plans[0]!).length > 0;
   const nulls = source.kind === "nullsLast" ? nullEntries(source) : undefined;
   // Checking the syntax is a quarter of a loop over all values.
@@ -59,7 +59,7 @@ export function firstSteps(
   const first = local.read(local.shards[0]!, { scope, scan, sink, from: null, after, before: null, visitsMax, wasteMax, isUnchecked, nulls: nulls ?? undefined });
   // A loop of short pages would never give a competitor its turn.
   if (!isPage(first, wanted.limit, mayBeShort && !hasCompetitors) || (first.reached === null && nulls === null))
-    return firstRounds(planned, local, isUnchecked ? null : first);
+    return pageOf(firstRounds(planned, local, isUnchecked ? null : first));
   const page = first.hits.buffer;
   page.count = Math.min(page.count, wanted.limit);
   const ends = {
@@ -71,12 +71,12 @@ export function firstSteps(
   return { page: first.hits, cursor, previous, index: index?.name ?? null, examined: first.examinedCount, isUnchecked };
 }
 
-/** `first` is the answer to the very first step, if that has been taken. */
-function firstRounds(
+/** Also for totals. `first` is the answer to the very first step, if that has been taken. Throws like `read`. */
+export function firstRounds(
   planned: PlannedQuery,
   local: LocalShards,
-  first: StepAnswer | Unready | null,
-): FoundPage | Progress | Unready {
+  first: StepAnswer | Unready | null = null,
+): Answered | Progress | Unready {
   const { visitsMax } = local;
   const running = race(planned, local.shards);
   const rounds: (QueryAnswer | Unready)[][] = [];
@@ -105,8 +105,12 @@ function firstRounds(
     next = running.next(answers);
   }
   if (!next.done) return { fingerprint: fingerprintOf(planned), rounds };
-  if (isUnready(next.value)) return { unready: next.value.unready };
-  const { page, cursor, previous, index, examined } = next.value;
+  return isUnready(next.value) ? { unready: next.value.unready } : next.value;
+}
+
+function pageOf(outcome: Answered | Progress | Unready): FoundPage | Progress | Unready {
+  if (!("page" in outcome)) return outcome;
+  const { page, cursor, previous, index, examined } = outcome;
   return { page: new LentPage(MERGED.fill(page.hits)), cursor, previous, index, examined };
 }
 
