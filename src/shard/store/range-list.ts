@@ -50,22 +50,22 @@ export class RangeList<Item extends Bounds> {
 
   /** The place of the first range that ends after the key; the length of the list if there is none. */
   firstEndingAfter(key: string): number {
-    let first = 0;
-    for (let end = this.#items.length; first < end; ) {
-      const middle = (first + end) >>> 1;
-      if (key < this.#items[middle]!.high) end = middle;
-      else first = middle + 1;
-    }
-    return first;
+    return key === ABOVE_ALL_KEYS ? this.#items.length : this.#search(bytesOfString(key), 0, key.length);
   }
 
   /** The place of the range around the key `bytes[start, end)`; −1 if there is none. It allocates nothing. */
   placeOf(bytes: Uint8Array, start: number, end: number): number {
     const items = this.#items;
-    const heads = this.#heads;
     // The entries of other indexes in the same space usually end here.
     if (items.length === 0 || compareWithString(bytes, start, end, items[0]!.low) < 0) return -1;
     if (compareWithString(bytes, start, end, items[items.length - 1]!.high) >= 0) return -1;
+    const first = this.#search(bytes, start, end);
+    return compareWithString(bytes, start, end, items[first]!.low) >= 0 ? first : -1;
+  }
+
+  #search(bytes: Uint8Array, start: number, end: number): number {
+    const items = this.#items;
+    const heads = this.#heads;
     takeHeads(bytes, start, end);
     let first = 0;
     for (let last = items.length; first < last; ) {
@@ -75,7 +75,7 @@ export class RangeList<Item extends Bounds> {
       if ((order || compareWithString(bytes, start, end, items[middle]!.high)) < 0) last = middle;
       else first = middle + 1;
     }
-    return compareWithString(bytes, start, end, items[first]!.low) >= 0 ? first : -1;
+    return first;
   }
 }
 

@@ -21,6 +21,7 @@ test("the place of a key is that of a search through all ranges", () => {
     for (const key of [...keys, ...bounds]) {
       const place = list.placeOf(bytesOfString(`..${key}z`), 2, 2 + key.length);
       expect(place).toBe(ranges.findIndex(({ low, high }) => low <= key && key < high));
+      expect(list.firstEndingAfter(key)).toBe(ranges.filter(({ high }) => high <= key).length);
     }
   });
   fc.assert(property, { seed: newSeed(), numRuns: scaled(2000) });
