@@ -153,6 +153,8 @@ test.skipIf(!hasRelease).each(ROWS)(
         const asked = Bun.inspect({ way, query, offset, indexes: Object.keys(indexes) }, { depth: 6, compact: true });
         const expected = asked.includes("exists: false") ? served(wanted, found) : wanted;
         expect(found, `seed ${seed}, round ${round}: ${asked}`).toEqual(expected);
+        // A refused query has ended the transaction, perhaps only in the previous release.
+        if (way === "transaction" && !Array.isArray(wanted)) await change(writes);
         return wanted;
       };
       const way = random.pick(["embedded", "embedded", "guest", "transaction"]);
