@@ -26,7 +26,7 @@ export class MemoryRows {
   }
 
   put(key: string, value: unknown, stampLow = 1, isIndexed = true): void {
-    const bytes = utf8(value === undefined ? "no JSON" : JSON.stringify(value));
+    const bytes = value instanceof Uint8Array ? value : utf8(value === undefined ? "no JSON" : JSON.stringify(value));
     const version = (stored) => ({ bytes: stored, start: 0, end: stored.length, expiryMs: 0, stampHigh: 0, stampLow });
     const isNew = !this.spaces.values.has(key);
     this.#sorted = {};

@@ -38,6 +38,8 @@ export interface WantedPage {
   readonly offset: number;
   readonly limit: number;
   readonly keysOnly: boolean;
+  /** The page is a part of an offset. Only the number of its hits and its last position are needed. */
+  readonly isSkipped?: true;
   /**
    * Null unless the query has an offset. The next numbered page would skip the rest of a short one, so the page may
    * have so many bytes, and is refused if it needs more.

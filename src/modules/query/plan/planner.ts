@@ -7,7 +7,7 @@ import type { IndexDefinition } from "../../../indexing/definition.ts";
 import { ABOVE_ALL } from "../../../indexing/value-format.ts";
 import { NO_CURSOR } from "../language/cursors.ts";
 import { hasSearch } from "../language/filter.ts";
-import { NO_ORDER } from "../language/order.ts";
+import { conditionOn, NO_ORDER } from "../language/order.ts";
 import { fieldsWith, parseQuery, type Query, type QueryTerms } from "../language/query.ts";
 import { conjunctsOf } from "../language/where.ts";
 import { competitorsOf } from "./competitors.ts";
@@ -26,7 +26,8 @@ export interface PlannedQuery {
 
 /** Throws INVALID_ARGUMENT, TOO_LARGE and NO_INDEX. */
 export function planQuery(all: readonly IndexDefinition[], given: unknown, terms: QueryTerms): PlannedQuery {
-  const query = parseQuery(all, given, terms);
+  const asked = parseQuery(all, given, terms);
+  const query = inOrderOfExtreme(asked) ?? asked;
   const { covering, order, mayScan, signature, scope } = query;
   const own = plansWithFolded(covering, query);
   // An index that only gives the order soon fills a page if the search has many matches.
@@ -35,7 +36,7 @@ export function planQuery(all: readonly IndexDefinition[], given: unknown, terms
   // These have the order of the scan and come just before it, so they change no page of another plan.
   const missing = order.isRanked ? [] : plansOnMissing(query, order.fields);
   const counting = plansOnIgnoredOrder(query);
-  const scans = mayScan ? [scanPlan(query)] : [];
+  const scans = asked.mayScan ? [scanPlan(asked)] : [];
   const candidates = [...own, ...plansOnOlderWords(query), ...missing, ...counting, ...scans];
   if (candidates.length === 0) throw refusalOf(query);
   const fits = ({ source }: Plan): boolean => signature === null || signature === signatureOfSource(source, scope);
@@ -49,7 +50,9 @@ export function planQuery(all: readonly IndexDefinition[], given: unknown, terms
       if (counting.includes(plan)) return scans;
       const isPlan = (one: Plan): boolean => one === plan;
       const first = own.find(isPlan) ?? missing.find(isPlan);
-      return first === undefined ? [] : competitorsOf(first, query, () => own.filter(fits));
+      if (first === undefined) return [];
+      const others = competitorsOf(first, query, () => own.filter(fits));
+      return query !== asked && first.restrictedCount === 0 ? [...others, ...scans] : others;
     },
   };
 }
@@ -82,6 +85,28 @@ function plansOnIgnoredOrder(query: Query): Plan[] {
   const first = { field: { ...ignoredOrder, type: "any" }, intervals: null, absent: ABOVE_ALL } as const;
   const listing = covering.filter(({ listsMissing }) => listsMissing);
   return plansOn(listing, { ...query, order: { ...NO_ORDER, fields: [first] }, mayScan: false }).slice(0, 1);
+}
+
+/**
+ * A minimum or maximum ends at its first match if the best index gives the order of its field (run/sinks.ts). That
+ * order leaves out only the documents without the field, as long as each index lists the mistyped ones.
+ */
+function inOrderOfExtreme(query: Query): Query | null {
+  const { wanted, order, filter, covering, scope, signature } = query;
+  const aggregate = wanted.kind === "totals" ? wanted.aggregate : null;
+  if ((aggregate?.function !== "min" && aggregate?.function !== "max") || aggregate.by !== null) return null;
+  const { field } = aggregate;
+  if (order.fields.length > 0 || signature !== null || hasSearch(filter) || conditionOn(field, filter)) return null;
+  const isReverse = aggregate.function === "max";
+  const fields = [{ field, intervals: null, absent: null }];
+  const ordered = {
+    ...query,
+    scope: { ...scope, isReverse },
+    order: { ...NO_ORDER, fields, isReverse },
+    mayScan: false,
+  };
+  const plans = plansWithFolded(covering, ordered);
+  return plans[0]?.scan.sorted === null && plans.every(({ index }) => index.listsStrays) ? ordered : null;
 }
 
 function scanPlan({ filter, order, scope }: Query): Plan {

@@ -25,7 +25,7 @@ export function scanCandidates(rows: QueriedRows, scan: CandidateScan, found: St
       const version = rows.foundAt(at);
       if (version === null) found.budget.left -= 1;
       else judge(list[first + at]!, at, found.read(version));
-      if (first + at + 1 === list.length || (areSorted && found.matchCount === found.limit)) return null;
+      if (first + at + 1 === list.length || (areSorted && found.matchCount === found.sink.limit)) return null;
       if (found.isSpent || rows.isStepOver?.() === true) return list[first + at]![0];
     }
   }

@@ -146,7 +146,8 @@ export class EntryWalk {
     this.#beginBatch();
     let entriesLeft = entriesMax;
     let unusedVisits = 0;
-    const counter = this.#counts === null ? undefined : { take: this.#take.bind(this), groupOf: this.#counts.groupOf };
+    const skips = this.#found.sink.skipCount > 0 && this.#takesEntries && this.#document === null;
+    const counter = this.#counts || skips ? { take: this.#take.bind(this), groupOf: this.#counts?.groupOf } : undefined;
     const reached = walkStep(this.#rows, { space: "entries", ranges, isReverse, from, counter }, budget, (entry) => {
       if (!this.#visit(entry) || --entriesLeft > 0) return;
       unusedVisits = budget.left;
@@ -160,8 +161,8 @@ export class EntryWalk {
   /** A page in the order of the walk first looks up only what it needs. Each further batch expects more misses. */
   #beginBatch(): void {
     assert(this.#state === "gathering", "a walk that was cut begins no batch");
-    const { limit, matchCount, wasteLeft } = this.#found;
-    const neededCount = this.#scan.sorted === null ? this.#entriesPerHit * (limit - matchCount) : BATCH_KEYS_MAX;
+    const { sink, matchCount, wasteLeft } = this.#found;
+    const neededCount = this.#scan.sorted === null ? this.#entriesPerHit * (sink.limit - matchCount) : BATCH_KEYS_MAX;
     this.#wantedCount = Math.min(BATCH_KEYS_MAX, neededCount, Math.max(BATCH_KEYS_MIN, wasteLeft / CANDIDATE_WORK));
     this.#entriesPerHit = Math.min(BATCH_KEYS_MAX, 4 * this.#entriesPerHit);
     BATCH.count = 0;
@@ -220,8 +221,16 @@ export class EntryWalk {
 
   #take(stretch: Stretch): boolean {
     assert(this.#state === "gathering", "stretches are taken only between two look-ups");
-    if (!this.#counts!.take(stretch)) return false;
+    if (!(this.#counts?.take(stretch) ?? this.#skip(stretch))) return false;
     this.budget.left -= 1 / UNREAD_PER_VISIT;
+    return true;
+  }
+
+  /** Takes a stretch that lies within an offset. The candidates in the batch would have to be counted before it. */
+  #skip({ count }: Stretch): boolean {
+    const found = this.#found;
+    if (BATCH.count > 0 || found.matchCount + count > found.sink.skipCount) return false;
+    found.matchCount += count;
     return true;
   }
 

@@ -114,8 +114,8 @@ function pageOf(outcome: Answered | Progress | Unready): FoundPage | Progress | 
   return { page: new LentPage(MERGED.fill(page.hits)), cursor, previous, index, examined };
 }
 
-function hasFilledPage({ hits }: QueryAnswer, { scan, sink }: Pick<QueryStep, "scan" | "sink">): boolean {
-  return sink.kind === "page" && hits.length === sink.limit && "sorted" in scan && scan.sorted === null;
+function hasFilledPage({ matchCount }: QueryAnswer, { scan, sink }: Pick<QueryStep, "scan" | "sink">): boolean {
+  return sink.kind === "page" && matchCount === sink.limit && "sorted" in scan && scan.sorted === null;
 }
 
 /** Whether the answer of a bucket's only shard needs no merge and no further step. */

@@ -2,6 +2,7 @@
  * The sink of a query on its node. It merges the answers of steps, and keeps no more hits than the page has. Any
  * thread.
  */
+import { assert } from "../../../core/assert.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import type { Hit, QueryAnswer, Scan, ShardStep } from "../../../indexing/query-types.ts";
@@ -20,6 +21,8 @@ const PAGE_FRAMING_BYTES = 1024;
 export interface Page {
   /** In the direction of the scope. */
   readonly hits: readonly Hit[];
+  /** So many further hits come before these, in a page with `isSkipped`. */
+  readonly skippedCount: number;
   readonly hasMore: boolean;
   /** The position after which the page begins, beyond its offset; null on the first page. */
   readonly after: string | null;
@@ -39,13 +42,15 @@ export interface Covered extends Pick<MappedScan, "scan" | "lacking"> {
 
 /**
  * The first step of a scan. The page has `hitCount` hits so far, and `earlierCount` of them come before all that the
- * step can find. It asks for one more hit than it takes, which tells whether another page follows.
+ * step can find. It asks for one more hit than it takes, which tells whether another page follows. With `skips`,
+ * it needs only that hit and the last one of the page.
  */
 export function stepOf(
   scan: Scan,
   { scope, after, until, wanted }: Request,
   hitCount = 0,
   earlierCount = 0,
+  skips = false,
 ): ShardStep["step"] {
   if (wanted.kind === "totals") return { scope, scan, sink: wanted, from: null, after, before: null };
   const { limit, keysOnly } = wanted;
@@ -54,6 +59,7 @@ export function stepOf(
     limit: Math.max(1, limit + 1 - earlierCount),
     roomCount: limit + 1 - hitCount,
     keysOnly,
+    skipCount: skips ? Math.max(0, limit - 1 - earlierCount) : 0,
   } as const;
   return { scope, scan, sink, from: null, after, before: until === null ? null : nextTo(until, scope.isReverse) };
 }
@@ -66,6 +72,7 @@ export function isBeyond({ scope, until }: Request, position: string): boolean {
 export class Gathered {
   readonly request: Request;
   hits: readonly Hit[] = [];
+  skippedCount = 0;
   /** The position of the first hit that the page has no room for. */
   before: string | null = null;
   matchCount = 0;
@@ -81,7 +88,15 @@ export class Gathered {
 
   /** With the hit that the page has no room for. */
   get hitCount(): number {
-    return this.hits.length + Number(this.before !== null);
+    return this.skippedCount + this.hits.length + Number(this.before !== null);
+  }
+
+  /** Counts hits that follow all gathered ones, and come before all others. */
+  skip(count: number): void {
+    assert(count >= 0 && this.before === null, "hits are skipped only while the page has room");
+    if (count === 0) return;
+    this.skippedCount += this.hits.length + count;
+    this.hits = [];
   }
 
   /** Throws TOO_LARGE. */
@@ -97,7 +112,7 @@ export class Gathered {
     const found = merged(filled, scope.isReverse);
     // The bound of a step only saves work, because no position is directly below another.
     const all = until === null ? found : found.filter(({ position }) => !isBeyond(this.request, position));
-    const count = fittingCount(all, wanted);
+    const count = fittingCount(all, wanted.limit - this.skippedCount, wanted);
     this.hits = count === all.length ? all : all.slice(0, count);
     this.before = all[count]?.position ?? this.before;
     this.#roundCount += 1;
@@ -105,7 +120,7 @@ export class Gathered {
 
   /** Throws TOO_LARGE. */
   page(covered: readonly Covered[]): Page {
-    const { matchCount } = this;
+    const { matchCount, skippedCount } = this;
     const { after, wanted } = this.request;
     const hasMore = this.before !== null;
     const { length } = this.hits;
@@ -115,7 +130,7 @@ export class Gathered {
         `a page with an offset must be whole, but only ${length} of its ${wanted.limit} entries fit into ${wanted.wholeBytesMax} bytes; use a limit of at most ${length}, keysOnly, or cursors`,
       );
     const hits = this.#roundCount > 1 ? distinct(this.hits) : this.hits;
-    return { hits, hasMore, after, covered, matchCount, totals: this.#totals };
+    return { hits, skippedCount, hasMore, after, covered, matchCount, totals: this.#totals };
   }
 }
 
@@ -133,7 +148,7 @@ function distinct(hits: readonly Hit[]): readonly Hit[] {
   return last.size === hits.length ? hits : hits.filter((hit) => last.get(byteString(hit.key)) === hit);
 }
 
-function fittingCount(hits: readonly Hit[], { limit, wholeBytesMax }: WantedPage): number {
+function fittingCount(hits: readonly Hit[], limit: number, { wholeBytesMax }: WantedPage): number {
   let byteCount = PAGE_FRAMING_BYTES;
   const first = hits.findIndex(({ key, value, position }, at) => {
     byteCount += key.length + value.length + HIT_FRAMING_BYTES;

@@ -33,8 +33,6 @@ const SEARCHED_BYTES_PER_LOOK_UP = 64;
 export class StepMatches {
   readonly budget: Budget;
   readonly sink: StepSink;
-  /** The hits that the sink wants; infinite for totals. */
-  readonly limit: number;
   /** The step counts all its matches, so it needs no position. */
   readonly isTotal: boolean;
   /** The order that a match has to be given. A total has none if it leaves out only documents that add nothing. */
@@ -62,7 +60,6 @@ export class StepMatches {
     this.#scan = scan;
     this.budget = new Budget(step.visitsMax);
     this.sink = sinkFor(rows, step, scan.sorted !== null, this.budget);
-    this.limit = sink.kind === "page" ? sink.limit : Number.POSITIVE_INFINITY;
     this.#roomCount = sink.kind === "page" ? sink.roomCount : Number.POSITIVE_INFINITY;
     this.isTotal = sink.kind === "totals" && after === null && before === null;
     this.weight = 1 + conditionCount(scan.filter) / CONDITIONS_PER_PARSE;
@@ -144,7 +141,7 @@ export class StepMatches {
     if (after !== null && this.#compare(position, key, after) <= 0) return false;
     if (before !== null && this.#compare(position, key, before) >= 0) return false;
     if (++this.matchCount <= this.#roomCount) this.wastedCount -= this.#work;
-    this.sink.add(position, key, version, isEntry);
+    if (this.matchCount > this.sink.skipCount) this.sink.add(position, key, version, isEntry);
     return true;
   }
 

@@ -46,7 +46,7 @@ export function scanMerged(
 /** Returns the `from` of the next step, or null at the end of the pieces. */
 function walkPieces(merging: Merging, all: readonly Piece[]): string | null {
   const { order, entries, found } = merging;
-  const enoughCount = found.matchCount + found.limit;
+  const enoughCount = found.matchCount + found.sink.limit;
   let pieces = all;
   for (let growth = 1; pieces.length > 0; ) {
     const { matchCount } = found;
@@ -75,7 +75,7 @@ function nextPiece(
 ): [Piece | undefined, readonly Piece[]] {
   const [piece, ...rest] = pieces as [Piece, ...Piece[]];
   if (order.isOrdered(piece)) return [piece, rest];
-  assert(Number.isFinite(found.limit), "a total walks each entry once, so its entries must be in order");
+  assert(Number.isFinite(found.sink.limit), "a total walks each entry once, so its entries must be in order");
   let leftCount = Math.min(Math.max(wantedCount, UNORDERED_ENTRIES_MIN), BATCH_KEYS_MAX);
   entries.budget.left -= leftCount / UNREAD_PER_VISIT;
   let entry = "";

@@ -142,6 +142,8 @@ export function newAnswer(given: object, step: QueryStep): QueryAnswer {
   for (const [value, count] of groups) counts!.addCount(value, count);
   return {
     ...answer,
+    // It has skipped no hit.
+    matchCount: step.sink.kind === "page" ? hits.length : matchCount,
     examinedCount,
     wastedCount,
     hasMistyped: hasStrays === true,

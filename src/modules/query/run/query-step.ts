@@ -37,13 +37,15 @@ export function queryStep(rows: QueriedRows, step: QueryStep, index: IndexDefini
 }
 
 function answerOf(rows: QueriedRows, step: QueryStep, index: IndexDefinition | null): StepAnswer {
-  const { scan, nulls } = step;
+  const { scan, sink, nulls } = step;
   const beginsWalk = step.from === null && scan.kind !== "keys" && scan.kind !== "candidates";
   const hasWide = beginsWalk && hasMark(rows, scan.head + HAS_WIDE);
   if (scan.kind === "postings") {
     const isReliable = trustsEntries(rows, step, index!);
     return { hits: [], ...scanPostings(rows, step, scan), examinedCount: 0, hasWide, hasMistyped: false, isReliable };
   }
+  const hasMistyped = beginsWalk && scan.mistyped.some(({ range }) => hasEntries(rows, range));
+  if ((hasWide || hasMistyped) && sink.kind === "page") step = { ...step, sink: { ...sink, skipCount: 0 } };
   let found = new StepMatches(rows, step, scan);
   let reached = runScan(rows, step, scan, found, index && { index, trusts: () => trustsEntries(rows, step, index) });
   // The winners of a sort may be too long for one step. A step that reads each value at once can end anywhere.
@@ -51,6 +53,7 @@ function answerOf(rows: QueriedRows, step: QueryStep, index: IndexDefinition | n
     found = Object.assign(new StepMatches(rows, step, scan), { examinedCount: found.examinedCount });
     reached = runScan(rows, step, scan, found, { index: index!, trusts: () => false });
   }
+  if (found.sink.isComplete === true) reached = null;
   const answer = {
     hits: found.sink.hits(),
     matchCount: found.matchCount,
@@ -58,7 +61,7 @@ function answerOf(rows: QueriedRows, step: QueryStep, index: IndexDefinition | n
     wastedCount: Math.ceil(found.wastedCount),
     reached,
     hasWide,
-    hasMistyped: beginsWalk && scan.mistyped.some(({ range }) => hasEntries(rows, range)),
+    hasMistyped,
     hasNulls: reached === null && nulls !== undefined && hasEntries(rows, nulls),
   };
   return found.sink.totals === null ? answer : { ...answer, totals: found.sink.totals.pack() };

@@ -23,7 +23,7 @@ export function* runScan(
   { scan: whole, own, shown, lacking }: MappedScan,
   shards: readonly number[],
   gathered: Gathered,
-  earlierCount = gathered.hits.length,
+  earlierCount = gathered.skippedCount + gathered.hits.length,
 ): Rounds<Covered> {
   const until = own(gathered.request.until);
   const request = { ...gathered.request, after: own(gathered.request.after), until };
@@ -38,10 +38,16 @@ export function* runScan(
   let open: readonly Scanning[] = shards.map((shard) => ({ shard, scan, from: null, earlierCount }));
   let before = own(gathered.before);
   while (open.length > 0) {
+    const skips = open.length === 1 && maySkip(open[0]!, gathered);
     const answers = yield open.map(({ shard, scan, from, earlierCount }) => ({
       shard,
-      step: { ...stepOf(scan, request, gathered.hitCount, earlierCount), from, ...(before !== null && { before }) },
+      step: {
+        ...stepOf(scan, request, gathered.hitCount, earlierCount, skips),
+        from,
+        ...(before !== null && { before }),
+      },
     }));
+    if (skips) gathered.skip(answers[0]!.matchCount - answers[0]!.hits.length);
     gathered.add(answers, shown);
     before = own(gathered.before);
     open = open.flatMap((one, at) => nextScans(one, answers[at]!)).filter((one) => !isPast(one, before));
@@ -83,9 +89,15 @@ function scanAside({ head, filter }: RangeScan | MergeScan, range: Range, sorted
   };
 }
 
-function nextScans(last: Scanning, { hits, reached, hasWide, hasMistyped }: QueryAnswer): Scanning[] {
+/** Whether the only scan that is under way finds the next hits of an offset, in their order. */
+function maySkip({ scan, earlierCount }: Scanning, { request: { wanted }, before, hitCount }: Gathered): boolean {
+  const isSkipped = wanted.kind === "page" && wanted.isSkipped === true;
+  return isSkipped && scan.sorted === null && before === null && earlierCount === hitCount;
+}
+
+function nextScans(last: Scanning, { matchCount, reached, hasWide, hasMistyped }: QueryAnswer): Scanning[] {
   const { scan } = last;
-  const earlierCount = last.earlierCount + (scan.sorted === null ? hits.length : 0);
+  const earlierCount = last.earlierCount + (scan.sorted === null ? matchCount : 0);
   const next = reached === null ? [] : [{ ...last, from: reached, earlierCount }];
   if (scan.kind === "keys" || scan.walked.length === 0) return next;
   const wide = hasWide ? [wideScan(scan, sortedFieldsOf(scan))] : [];

@@ -9,9 +9,11 @@ import { willCopy } from "../../../core/read-meter.ts";
 import type { Field } from "../../../indexing/definition.ts";
 import { hitValue } from "../../../indexing/hash-document.ts";
 import { BATCH_KEYS_MAX, KeyBatch, type QueriedRows } from "../../../indexing/key-batch.ts";
-import type { Hit, PageSink, QueryStep, StepAnswer } from "../../../indexing/query-types.ts";
+import type { Aggregate, Hit, PageSink, QueryStep, StepAnswer } from "../../../indexing/query-types.ts";
 import type { Budget, Version } from "../../../indexing/rows.ts";
+import { WHOLE_BYTES_MAX } from "../../../indexing/value-format.ts";
 import { comesBefore } from "../language/filter.ts";
+import { isSameField } from "../language/where.ts";
 import { needsValues } from "../plan/covering.ts";
 import { fieldsOf, Totals } from "../totals/totals.ts";
 
@@ -46,6 +48,12 @@ export interface StepSink {
   /** Whether it needs the whole value of each match. Otherwise an entry that holds the fields is enough. */
   readonly needsValues: boolean;
   readonly totals: Totals | null;
+  /** The matches that it wants. */
+  readonly limit: number;
+  /** So many of the first matches it only counts. */
+  readonly skipCount: number;
+  /** No later match of the scan can change its result. */
+  readonly isComplete?: boolean;
   /**
    * `position` is empty in the order of the scan. With `isEntry`, the version is that of an entry, which has the expiry
    * of its document. A full sink uses up the budget. Throws BeyondReservation.
@@ -66,14 +74,55 @@ export function sinkFor(rows: QueriedRows, step: QueryStep, isSorted: boolean, b
   switch (sink.kind) {
     case "page":
       return new (isSorted ? TopK : OrderedPage)(rows, step, sink, budget);
-    case "totals": {
-      const fields = fieldsOf(sink.aggregate);
-      const totals = fields.length === 0 ? null : new Totals(sink.aggregate);
-      return { fields, needsValues: false, totals, add() {}, bound: () => null, lastBound: null, hits: () => [] };
-    }
+    case "totals":
+      return new TotalsOfStep(step, sink.aggregate, budget);
     default:
       return unreachable(sink);
   }
+}
+
+class TotalsOfStep implements StepSink {
+  readonly fields: readonly Field[];
+  readonly needsValues = false;
+  readonly totals: Totals | null;
+  readonly limit: number;
+  readonly skipCount = 0;
+  readonly lastBound = null;
+  isComplete = false;
+  readonly #budget: Budget;
+
+  constructor(step: QueryStep, aggregate: Aggregate, budget: Budget) {
+    this.fields = fieldsOf(aggregate);
+    this.totals = this.fields.length === 0 ? null : new Totals(aggregate);
+    this.limit = meetsBestFirst(step, aggregate) ? 1 : Number.POSITIVE_INFINITY;
+    this.#budget = budget;
+  }
+
+  /** Cut values with the same start are in no order, so a minimum or maximum goes on to the first whole one. */
+  add(_: string, { positionStart, start }: KeySlice): void {
+    this.isComplete = this.limit === 1 && start - positionStart <= WHOLE_BYTES_MAX;
+    if (this.isComplete) this.#budget.left = 0;
+  }
+
+  bound(): null {
+    return null;
+  }
+
+  hits(): readonly Hit[] {
+    return [];
+  }
+}
+
+/**
+ * Whether the scan is in the order of the field of a minimum or maximum. Under a condition on that field it is not: the
+ * order takes only the elements of an array that meet the condition, and the aggregate takes all.
+ */
+function meetsBestFirst({ scope, scan }: QueryStep, aggregate: Aggregate): boolean {
+  if (scan.kind !== "ranges" || scan.sorted !== null || scope.isBackward || aggregate.by !== null) return false;
+  if (aggregate.function !== "min" && aggregate.function !== "max") return false;
+  const first = scan.walked.find(({ intervals }) => intervals?.length !== 1 || !intervals[0]!.isPoint);
+  if (first?.intervals !== null || first.absent !== null || first.field.type !== aggregate.field.type) return false;
+  return scope.isReverse === (aggregate.function === "max") && isSameField(first.field, aggregate.field);
 }
 
 abstract class HitSink {
@@ -81,7 +130,8 @@ abstract class HitSink {
   readonly needsValues: boolean;
   readonly totals = null;
   lastBound: string | null = null;
-  protected readonly limit: number;
+  readonly limit: number;
+  readonly skipCount: number;
   protected readonly isReverse: boolean;
   protected readonly budget: Budget;
   protected readonly rows: QueriedRows;
@@ -93,6 +143,7 @@ abstract class HitSink {
     const { limit, keysOnly } = sink;
     this.needsValues = needsValues(sink, this instanceof TopK);
     this.limit = limit;
+    this.skipCount = sink.skipCount ?? 0;
     this.isReverse = scope.isReverse;
     this.budget = budget;
     this.rows = rows;
@@ -124,7 +175,7 @@ class OrderedPage extends HitSink implements StepSink {
     const value = this.reserve(end - start, version);
     this.#page.addPosition(bytes, positionStart, start, end);
     this.#page.addValue(value.bytes, value.start, value.end, version.expiryMs);
-    if (this.#page.count === this.limit) this.budget.left = 0;
+    if (this.skipCount + this.#page.count === this.limit) this.budget.left = 0;
   }
 
   bound(): null {

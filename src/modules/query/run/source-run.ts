@@ -19,7 +19,7 @@ export function runSource(source: Source, shards: readonly number[], request: Re
   return skips ? runAfterOffset(source, shards, request, wanted) : pageOf(source, shards, request);
 }
 
-/** Follows the cursors of pages without values, and forgets each. So a shard knows nothing of offsets. */
+/** Follows the cursors of pages without values, and forgets each. */
 function* runAfterOffset(
   source: Source,
   shards: readonly number[],
@@ -28,13 +28,19 @@ function* runAfterOffset(
 ): Rounds<Page> {
   const covered: Covered[] = [];
   let { after } = request;
-  for (let left = wanted.offset; left > 0; ) {
-    const keys = { ...wanted, limit: Math.min(left, SKIPPED_KEYS_MAX), keysOnly: true, wholeBytesMax: null };
-    const skipped = yield* pageOf(source, shards, { ...request, after, wanted: keys });
+  for (let left = wanted.offset, limit = Math.min(left, SKIPPED_KEYS_MAX); left > 0; ) {
+    const keys = { ...wanted, limit, keysOnly: true, wholeBytesMax: null };
+    const skipped = yield* pageOf(source, shards, { ...request, after, wanted: { ...keys, isSkipped: true } });
     covered.push(...skipped.covered);
+    // The way back from beyond the end needs the position of the last hit, which a shard has only counted.
+    if (skipped.hits.length === 0 && skipped.skippedCount > 0) {
+      limit = skipped.skippedCount;
+      continue;
+    }
     after = skipped.hits.at(-1)?.position ?? after ?? "";
     if (!skipped.hasMore) return { ...skipped, hits: [], after, covered };
-    left -= skipped.hits.length;
+    left -= skipped.skippedCount + skipped.hits.length;
+    limit = Math.min(left, SKIPPED_KEYS_MAX);
   }
   const page = yield* pageOf(source, shards, { ...request, after });
   return { ...page, covered: [...covered, ...page.covered] };

@@ -259,7 +259,8 @@ export class ShardIndexes implements ModulePart {
         ? new StoreRows(store, bucket, nowMs, timer)
         : new StoreRows(store, bucket, stampMs(past.moment), timer, { ...past, hidden: new Set(past.hidden) });
     const wantsAll = (prefix: string): boolean => scope.excluded === null && covers(scope.prefixes, prefix);
-    if (sink.kind === "totals" && index?.definition.prefixes.every(wantsAll)) rows.withStretches();
+    const mayCount = sink.kind === "totals" || (sink.skipCount ?? 0) > 0;
+    if (mayCount && index?.definition.prefixes.every(wantsAll)) rows.withStretches();
     return queryStep(rows, step, index?.definition ?? null);
   }
 
