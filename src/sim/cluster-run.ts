@@ -16,6 +16,7 @@ export const WORK = [
   "quorum resets",
   "queries",
   "remembered counts",
+  "answers from entries",
   "commits after queries",
   "spans in the log",
   "reads of own writes",

@@ -8,7 +8,7 @@
  *   - the logs hold every write once, in the order in which its connection sent it (see committed-writes.ts)
  *   - heads and proofs agree with the acknowledged writes (ledger-clients.ts, state-clients.ts, witness.ts)
  *   - queries agree with a model, and every replica's entries with its values (index-clients.ts, replica-entries.ts)
- *   - each remembered count equals a walk (remembered-counts.ts)
+ *   - each remembered count equals a walk (remembered-counts.ts), and so does each step over entries (entry-answers.ts)
  *   - collections agree with a model, queues lose nothing, and garbage is collected (collections/)
  *   - all nodes name one live master, whose name never left a member that was reachable (master-watch.ts)
  *   - quorum buckets converge, lose nothing, and forget what was deleted (quorum-end.ts)
@@ -285,6 +285,7 @@ class ClusterSim {
         ...this.#tasks.work,
         "reads during syncs": this.#nodes.reduce((sum, node) => sum + node.syncingReadCount, 0),
         "remembered counts": this.#nodes.reduce((sum, node) => sum + node.rememberedCount, 0),
+        "answers from entries": this.#nodes.reduce((sum, node) => sum + node.unreadCount, 0),
         "spans in the log": this.#rules.writes.spanCount,
         "installed snapshots": this.#trace.countOf(INSTALLED_MESSAGE),
         "resumed snapshots": this.#trace.countOf(KEPT_FILES_MESSAGE),
