@@ -10,6 +10,7 @@ import { ExpiringKeys } from "./clients/expiring-keys.ts";
 import { IndexClients } from "./clients/index-clients.ts";
 import { startOwnWrites } from "./clients/own-writes.ts";
 import { startQueryTransactions } from "./clients/query-transactions.ts";
+import { recount } from "./clients/recounts.ts";
 import { EFFECT_BUCKET, JOB_BUCKET, JobClients } from "./clients/job-clients.ts";
 import { LedgerClients } from "./clients/ledger-clients.ts";
 import { load } from "./clients/loader.ts";
@@ -190,6 +191,7 @@ export function startClientMix(mix: ClientMix, scenario: Scenario, world: Client
   if (mix.hasLoader) tasks.start("loader", [load(tasks)]);
   const quorum = mix.quorumClientCount === 0 ? null : new QuorumClients(tasks, nodes, mix.quorumClientCount);
   if (mix.hasIndexes) tasks.start("indexes", [new IndexClients(new Auditor(tasks, witness)).setUp()]);
+  if (mix.hasIndexes) tasks.start("indexes", [recount(tasks, nodes)]);
   if (mix.hasIndexes) startOwnWrites(new Auditor(tasks, witness));
   if (mix.hasIndexes) startQueryTransactions(new Auditor(tasks, witness));
   openBranch(tasks, mix);

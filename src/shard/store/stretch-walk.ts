@@ -242,11 +242,11 @@ export class StretchWalk {
   }
 
   #begin(low: string | null): void {
-    const { pieceKeys, stretchKeys } = this.#all.options;
+    const { stretchKeys, options } = this.#all;
     const isPiece = low !== null && low < this.#piecesEnd;
     this.#low = low;
     this.#count = 0;
-    this.#countMax = isPiece ? pieceKeys : this.#isInside ? Infinity : stretchKeys;
+    this.#countMax = isPiece ? options.pieceKeys : this.#isInside ? Infinity : stretchKeys;
     this.#untilMs = Infinity;
   }
 }

@@ -8,8 +8,8 @@ import type { CountedRange, CountedSpace, CountedStore, StretchOptions } from ".
 /** A simulated bucket has a few dozen documents. Every third shard also runs out of memory for its stretches. */
 export function checkedStretches(shard: number, onCount: () => void): StretchOptions {
   return {
-    stretchKeys: shard % 2 === 0 ? 2 : 4,
-    pieceKeys: shard % 2 === 0 ? 1 : 2,
+    stretchKeys: shard % 2 === 0 ? 4 : 2,
+    pieceKeys: shard % 2 === 0 ? 2 : 1,
     writesMax: 16,
     bytesMax: shard % 3 === 2 ? 1024 : 64 * 1024,
     onUsed(store, space, used, nowMs) {

@@ -330,6 +330,13 @@ test("the memory of stretches is bounded", () => {
   }
 });
 
+test("stretches get longer until those of a large count fit into the memory", () => {
+  using shard = newShard({ ...SMALL, bytesMax: 2 * KIB });
+  shard.run(...keysBelow(KEY_COUNT).map((key) => entry(key)));
+  for (let round = 0; round < 4; round++) count(shard);
+  expect(count(shard)).toMatchObject({ only: KEY_COUNT, visited: 0 });
+});
+
 test("the stretches of a fenced bucket end before a compaction drops its entries", () => {
   using shard = newShard();
   shard.run(...keysBelow(20).map((key) => entry(key)));

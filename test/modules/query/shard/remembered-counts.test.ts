@@ -9,6 +9,7 @@ import { VersionKind } from "../../../../src/record/version.ts";
 import { StretchWalk } from "../../../../src/shard/store/stretch-walk.ts";
 import { VersionStore } from "../../../../src/shard/store/version-store.ts";
 import { serve } from "../../../cli/import/served-database.ts";
+import { scaled } from "../../../scale.ts";
 import { newSeed } from "../../../seed.ts";
 import { until } from "../../../until.ts";
 import { limitVisits } from "../counted-steps.ts";
@@ -62,6 +63,29 @@ test("a repeated count of a bucket visits no key, and counts only the JSON value
   await raw.put("a10", "no JSON");
   await raw.put("a1y", "{");
   expect(await counts()).toEqual([COUNT - 2, 555]);
+});
+
+test("the count of a bucket follows every kind of write", async () => {
+  const seed = newSeed();
+  const random = new Random(seed);
+  await using server = await serve({ shards: 1 });
+  const bucket = server.database.bucket("0");
+  await bucket.putMany(Array.from({ length: 600 }, (_, i) => [`k${i}`, i]));
+  const key = (): string => `k${random.pick([1, 2, 3, 4, 40, 41, 700, 701])}`;
+  // biome-ignore format: a list
+  const commands = () => [
+    ["SET", key(), random.pick(["1", "{}", "x"])], ["MSET", key(), "1", key(), "2"], ["DEL", key(), key()], ["GETDEL", key()],
+    ["INCR", key()], ["APPEND", key(), random.pick(["1", " ".repeat(70_000)])], ["SETRANGE", key(), "0", random.pick(["7", "x"])],
+    ["RENAME", key(), key()], ["COPY", key(), key(), "REPLACE"], ["PEXPIREAT", key(), random.pick(["1", "9999999999999"])],
+    ["JSON.SET", key(), "$", "[1]"], ["SADD", key(), "a"], ["SREM", key(), "a"], ["SUNIONSTORE", key(), key()],
+    ["EVAL", "return redis.call('SET', KEYS[1], '5')", "1", key()],
+  ];
+  for (let round = 0; round < scaled(800); round++) {
+    const writes = Array.from({ length: random.between(1, 4) }, () => server.ask(...random.pick(commands())));
+    await Promise.allSettled(writes);
+    // A walk backwards uses no remembered count.
+    expect(await bucket.find({}).count(), `seed ${seed}`).toBe(await bucket.find({ reverse: true }).count());
+  }
 });
 
 test("counts agree with a model between writes, in steps of any size", async () => {
