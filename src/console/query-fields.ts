@@ -109,40 +109,26 @@ export function inWordsOfPage(message: string): string {
     .replace("With the option scan", "With “Read all keys if no index fits”");
 }
 
-/** The node advises an index without reading values. This corrects its guesses in a text of `inWordsOfPage`. */
-export async function fittedToValues(bucket: string, text: string): Promise<string> {
+/** The node cannot tell which fields `$search` should read. This replaces its example in a text of `inWordsOfPage`. */
+export async function withStoredTexts(bucket: string, text: string): Promise<string> {
   const json = advisedFields(text);
-  if (json === undefined || !isJson(json)) return text;
-  const entries = (await sampleOf(bucket))?.entries ?? [];
+  if (!text.includes(`for example with the fields ${json}`)) return text;
+  const fields = longestTexts((await sampleOf(bucket))?.entries ?? []).map(
+    (path) => `${JSON.stringify(path)}: "searchable"`,
+  );
+  const example = fields.length === 0 ? 'a text field of the type "searchable"' : `the fields { ${fields.join(", ")} }`;
+  return text.replace(`the fields ${json}`, () => example);
+}
+
+/** The paths that have the most text, among those that usually have a string. */
+function longestTexts(entries: readonly Entry[]): readonly string[] {
   const values: readonly unknown[] = entries.flatMap(({ value = "" }) => (isJson(value) ? [JSON.parse(value)] : []));
-  if (text.includes(`for example with the fields ${json}`)) {
-    const fields = longestTexts(values, pathsOf(entries)).map((path) => [path, "searchable"]);
-    const example = fields.length === 0 ? 'a text field of the type "searchable"' : `the fields ${fieldsJson(fields)}`;
-    return text.replace(`the fields ${json}`, () => example);
-  }
-  const [hint, guessed] = /, or with "number" or "boolean" if (.*?) has that type/.exec(text) ?? [];
-  if (hint === undefined || guessed === undefined) return text;
-  let isSettled = true;
-  const fields = entriesOf(JSON.parse(json)).map(([path, type]) => {
-    const isGuess = guessed === "the field" || guessed.split(" or ").map(namesOf).includes(namesOf(path));
-    if (!isGuess || type !== "string") return [path, type];
-    const stored = usualType(valuesAt(values, path));
-    isSettled &&= stored !== undefined;
-    return [path, stored ?? type];
-  });
-  return text.replace(json, () => fieldsJson(fields)).replace(hint, () => (isSettled ? "" : hint));
-}
-
-function fieldsJson(fields: readonly (readonly unknown[])[]): string {
-  return `{ ${fields.map((field) => field.map((part) => JSON.stringify(part)).join(": ")).join(", ")} }`;
-}
-
-/** The paths of strings that have the most text. */
-function longestTexts(values: readonly unknown[], paths: readonly string[]): readonly string[] {
-  return [...new Set(paths)]
-    .map((path) => ({ path, found: valuesAt(values, path) }))
-    .filter(({ found }) => usualType(found) === "string")
-    .map(({ path, found }) => ({ path, length: found.filter((one) => typeof one === "string").join("").length }))
+  return [...new Set(pathsOf(entries))]
+    .flatMap((path) => {
+      const found = valuesAt(values, path).filter((one) => one !== undefined && one !== null);
+      const texts = found.filter((one) => typeof one === "string");
+      return texts.length > 0 && 2 * texts.length >= found.length ? { path, length: texts.join("").length } : [];
+    })
     .sort((a, b) => b.length - a.length)
     .slice(0, ADVISED_TEXTS_MAX)
     .map(({ path }) => path);
@@ -151,12 +137,6 @@ function longestTexts(values: readonly unknown[], paths: readonly string[]): rea
 function valuesAt(values: readonly unknown[], path: string): readonly unknown[] {
   const steps = parsePath(path) ?? [path];
   return values.flatMap((value) => steps.reduce((inner, step) => Object(inner)[step], value));
-}
-
-/** The most frequent of the types that an index can have. */
-function usualType(values: readonly unknown[]): string | undefined {
-  const count = (type: string): number => values.filter((value) => typeof value === type).length;
-  return ["string", "number", "boolean"].filter(count).sort((a, b) => count(b) - count(a))[0];
 }
 
 /** The JSON of the fields that a text of `inWordsOfPage` advises. */

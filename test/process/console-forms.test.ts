@@ -158,7 +158,7 @@ describe.skipIf(CHROMIUM === null)("the forms of the console", () => {
     };
     const example = await where.getAttribute("placeholder");
     await find(example);
-    await it.sees(/“New index”.* \{ "country": "string" \}.*“Read all keys if no index fits”/);
+    await it.sees(/“New index”.* \{ "country": "string", "population": "number" \}.*“Read all keys if no index fits”/);
     await find('{"contry": "AT"}');
     await it.sees(/No value of this bucket has the field “contry”.*id, name, country/);
     expect(await it.page.locator("[role=alert]").textContent()).not.toContain("index");

@@ -29,11 +29,11 @@ import { type Column, Table } from "../parts/table.tsx";
 import {
   advisedFields,
   fieldsNamedIn,
-  fittedToValues,
   indexedPaths,
   inWordsOfPage,
   RELEVANCE,
   unknownField,
+  withStoredTexts,
 } from "../query-fields.ts";
 import { type Loaded, useLoaded } from "../use-loaded.ts";
 
@@ -307,7 +307,7 @@ async function loadPage({ bucket, address, indexes }: ResultsProps): Promise<Fou
       if (!(cause instanceof ApiError) || cause.status !== 404) throw cause;
       // If another index has the name as an alias, the node's message says so.
       const unknown = await unknownAmong([...chosen, ...indexes], []);
-      const advice = await fittedToValues(bucket, inWordsOfPage(cause.message));
+      const advice = await withStoredTexts(bucket, inWordsOfPage(cause.message));
       if (unknown === null) throw new Error(advice);
       throw new Error(unknown.isCertain ? unknown.text : `${unknown.text}\nIf it is right: ${advice}`);
     },

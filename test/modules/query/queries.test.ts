@@ -243,7 +243,7 @@ test("competitors are at most three, and each restricts a field that no earlier 
 
 test.each([
   [{ where: { c: 1 } }, '"by_c", { fields: { c: "number" } }). With'],
-  [{ orderBy: "at" }, '"by_at", { fields: { at: "string" } }), or with "number" or "boolean" if the field has'],
+  [{ orderBy: "at" }, '"by_at", { fields: { at: "string" } }), or with "number" or "boolean" if $.at has'],
   [
     { where: { c: 1 }, orderBy: "a.t" },
     '"by_c_a_t", { fields: { c: "number", "a.t": "string" } }), or with "number" or "boolean" if $.a.t has',

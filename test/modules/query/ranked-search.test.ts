@@ -119,7 +119,7 @@ test.each([
   ],
   [[BY_TEXT, OLDER], RANKED, /indexes "byText", "older"; name one/],
   [[indexOf("a", { fields: TEXTS, separate: true })], RANKED, "use search on one of them"],
-  [[indexOf("a", { fields: { tenant: "string", ...TEXTS } })], RANKED, /"a" needs a value.* for \$\.tenant/],
+  [[indexOf("a", { fields: { tenant: "string", ...TEXTS } })], RANKED, /"a" would serve.* a string for \$\.tenant/],
   [[indexOf("a", { fields: TEXTS, prefix: "t/" })], RANKED, "covers only some keys"],
   [[BY_TEXT], { ...RANKED, reverse: true }, "has no reverse"],
   [[BY_TEXT], { ...RANKED, orderBy: ["$relevance", "title"] }, "stands alone"],

@@ -45,7 +45,10 @@ test("only the shard parses the options of a page", async () => {
 test("a query that fails in its shard runs once", async () => {
   await using db = await shop();
   const missing = await counted(() => db.orders.find({ where: { other: 1 } }).catch(({ message }) => message));
-  expect([missing.value, missing.requests]).toEqual([expect.stringContaining('in the bucket "orders", no'), ["find"]]);
+  expect([missing.value, missing.requests]).toEqual([
+    expect.stringContaining('in the bucket "orders", no'),
+    ["find", "types"],
+  ]);
   using steps = spyOn(ShardIndexes.prototype, "query").mockImplementation(() => {
     throw new EnvelopeError("TOO_LARGE", "planted");
   });

@@ -1,73 +1,125 @@
-/** Says why no index answers a query, and which one would. Any thread. */
+/** Says why no index answers a query, and which one would (index-advice.ts). Any thread. */
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { quoted } from "../../../core/given-options.ts";
 import { type Field, hasWords, type IndexDefinition, isSearchable, pathText } from "../../../indexing/definition.ts";
-import { partsOf } from "../../../indexing/entry-format.ts";
-import type { Filter, Within } from "../../../indexing/query-types.ts";
-import { ABOVE_ALL, TAGS } from "../../../indexing/value-format.ts";
-import { hasSearch } from "../language/filter.ts";
+import { type IndexPart, partsOf } from "../../../indexing/entry-format.ts";
+import type { Filter, TypeSample } from "../../../indexing/query-types.ts";
 import { conditionOn } from "../language/order.ts";
 import type { Query } from "../language/query.ts";
-import type { IndexPlan } from "./index-plan.ts";
-import { conjunctsOf, isSameField, isUnindexable } from "../language/where.ts";
+import { conjunctsOf, isSameField } from "../language/where.ts";
+import { type Advice, adviceFor, adviceText, storedType } from "./index-advice.ts";
+import { type IndexPlan, ruledOutField } from "./index-plan.ts";
+import { tagsAt } from "./type-sample.ts";
 
 const PATHS_SHOWN_MAX = 4;
+const NO_ADVICE: Advice = { fields: [], unordered: null };
 
-/** `partial` is an index that would serve the query if it covered all its keys. */
-export function noPlan(query: Query, partial: IndexDefinition | undefined): EnvelopeError {
-  const { indexes } = query;
-  const [sorted] = query.order.fields;
-  const restricted = conjunctsOf(query.filter).flatMap((one) => (one.kind === "within" ? [one.field] : []));
-  const wanted = fieldToIndex(query);
-  const first = wanted?.field ?? restricted[0] ?? sorted?.field;
-  const other = indexes.flatMap(partsOf).find(({ fields }) => first !== undefined && isSameField(fields[0]!, first));
-  const paths = [...new Set(fieldsIn(query.filter).map(({ path }) => pathText(path)))].slice(0, PATHS_SHOWN_MAX);
-  let why =
-    wanted === undefined
-      ? `no index serves the conditions on ${paths.join(", ") || "the values"}; restrict a field to values or a range of one type`
-      : `no index begins with ${pathText(wanted.field.path)}${wanted.field.folds ? " and ignores its case" : ""}`;
-  const special = indexes.find(({ fields }) =>
-    fields.some(
-      (one) =>
-        first !== undefined &&
-        !hasWords(one) &&
-        !isSameField(one, first) &&
-        !(first.folds && isSameField(one, { ...first, folds: undefined })) &&
-        [pathText(one.path), `$.${one.name}`].includes(pathText(first.path)),
-    ),
-  );
-  if (special !== undefined)
-    why = `the index ${quoted(special.name)} reads ${pathText(first!.path)} in a way of its own; name it in the option index`;
-  if (first !== undefined && hasWords(first))
-    why = `no index begins with ${pathText(first.path)} as a field of the type words or searchable`;
-  const hasOtherType =
-    partial === undefined &&
-    other !== undefined &&
-    conditionOn({ ...other.fields[0]!, type: "any" }, query.filter) !== undefined;
-  // The words of `$search` come from an index, so the query only lacks a condition on the fields before them.
-  const worded = indexes
-    .flatMap(partsOf)
-    .find(({ fields }) => restricted.some((one) => hasWords(one) && fields.some((field) => isSameField(field, one))));
-  if (
-    worded !== undefined &&
-    partial === undefined &&
-    (query.order.isRanked || restricted.some((one) => one.laterPaths))
-  ) {
-    const leading = worded.fields.slice(0, worded.fields.findIndex(hasWords)).map(({ path }) => pathText(path));
-    const needed = `a value of the index's type for ${leading.join(" and ")}, or a list of a few hundred at most`;
-    return new EnvelopeError("NO_INDEX", `a search in the index ${quoted(worded.index.name)} needs ${needed}`);
+interface Refusal {
+  readonly query: Query;
+  /** An index that would serve the query if it covered all its keys. */
+  readonly partial: IndexDefinition | undefined;
+  /** The names of all indexes of the bucket. */
+  readonly taken: readonly string[];
+}
+
+/** The planner reads no value, so its message guesses the types. A port replaces it after reading `sampled`. */
+export class NoPlan extends EnvelopeError {
+  /** The advised fields, on the keys of the query. The user may read all those keys. */
+  readonly sampled: IndexDefinition;
+  readonly withSamples: (samples: readonly TypeSample[]) => EnvelopeError;
+
+  constructor(refusal: Refusal) {
+    const { hashFields, prefixes } = refusal.query.scope;
+    const advice = hashFields === null ? adviceFor(refusal.query) : NO_ADVICE;
+    super("NO_INDEX", messageOf(refusal, advice, []));
+    const fields = advice.fields.map(({ field: { path }, types }) => ({ name: "", path, type: types[0]! }));
+    this.sampled = { name: "", number: 0, on: "json", prefixes, fields, isUnique: false, isSeparate: false };
+    this.withSamples = (samples) => new EnvelopeError("NO_INDEX", messageOf(refusal, advice, samples));
   }
-  if (partial !== undefined)
-    why = `the index ${quoted(partial.name)} covers only some keys; give its prefix or name it`;
-  else if (hasOtherType)
-    why = `the index ${quoted(other.index.name)} has ${pathText(first!.path)} as a ${other.fields[0]!.type}, and the query has another type. Convert the value to that type`;
-  // An index of the query's type would find none of the values that the present one has.
-  if (wanted !== undefined && !hasOtherType) why += `. ${adviceFor(wanted, query)}`;
+}
+
+function messageOf({ query, partial, taken }: Refusal, advice: Advice, samples: readonly TypeSample[]): string {
+  const tags = advice.fields.map((_, at) => tagsAt(samples, at));
+  const other = partial === undefined ? partOfOtherType(query) : undefined;
+  const sentences = [causeOf(query, advice, partial, other)];
+  // Unless values have the query's type, an index of that type would find none of those that the present one has.
+  const isConverted =
+    other !== undefined &&
+    !advice.fields.some((one, at) => isSameField(one.field, other.fields[0]!) && storedType(one, tags[at]!));
+  if (isConverted) sentences.push("Convert the value to that type");
+  else if (advice.fields.length > 0) {
+    sentences.push(adviceText(advice, tags, taken));
+    if (query.namesIndex) sentences.push("A query that names an index uses no other");
+  }
   // The rules of `searchable` add alternatives that the user has not written.
   if (conjunctsOf(query.filterWith([])).some(({ kind }) => kind === "any"))
-    why += ". A query uses one index, so run one query for each side of $or";
-  if (query.order.isRanked) return new EnvelopeError("NO_INDEX", why);
-  return new EnvelopeError("NO_INDEX", `${why}. With the option scan the query runs anyway, and may read all keys`);
+    sentences.push("A query uses one index, so run one query for each side of $or");
+  if (!query.order.isRanked) sentences.push("With the option scan the query runs anyway, and may read all keys");
+  return sentences.join(". ");
+}
+
+function causeOf(query: Query, advice: Advice, partial?: IndexDefinition, other?: IndexPart): string {
+  const { covering, indexes, filter } = query;
+  if (partial !== undefined)
+    return `the index ${quoted(partial.name)} covers only some keys; give its prefix or name it`;
+  if (other !== undefined) {
+    const { path, type } = other.fields[0]!;
+    return `the index ${quoted(other.index.name)} has ${pathText(path)} as a ${type}, and the query has another type`;
+  }
+  const first = advice.fields[0]?.field ?? fieldsIn(filter)[0] ?? query.order.fields[0]?.field;
+  const special = first && !hasWords(first) ? indexes.find((index) => readsOtherwise(index, first)) : undefined;
+  if (special !== undefined)
+    return `the index ${quoted(special.name)} reads ${pathText(first!.path)} in a way of its own; name it in the option index`;
+  const older = query.order.isRanked ? undefined : covering.find((index) => ruledOutField(index, filter) !== null);
+  if (older !== undefined)
+    return `the index ${quoted(older.name)} is too old to list the values without its first field`;
+  const lacking = lackedConditions(query);
+  if (lacking !== null) return lacking;
+  if (advice.fields.length > 0) {
+    const rules = hasWords(first!)
+      ? " as a field of the type words or searchable"
+      : first!.folds
+        ? " and ignores its case"
+        : "";
+    return `no index begins with ${pathText(first!.path)}${rules}`;
+  }
+  const paths = [...new Set(fieldsIn(filter).map(({ path }) => pathText(path)))].slice(0, PATHS_SHOWN_MAX);
+  return `no index serves the conditions on ${paths.join(", ") || "the values"}; restrict a field to values or a range of one type`;
+}
+
+/** A part that begins with a restricted field, but declares another type than the condition has. */
+function partOfOtherType({ indexes, filter, order }: Query): IndexPart | undefined {
+  const hasOtherType = ({ fields: [first] }: IndexPart): boolean =>
+    !hasWords(first!) && !conditionOn(first!, filter) && conditionOn({ ...first!, type: "any" }, filter) !== undefined;
+  return order.isRanked ? undefined : indexes.flatMap(partsOf).find(hasOtherType);
+}
+
+/** Whether the index has the field's name or path for values that it reads differently. */
+function readsOtherwise({ fields }: IndexDefinition, wanted: Field): boolean {
+  return fields.some(
+    (one) =>
+      !hasWords(one) &&
+      !isSameField(one, wanted) &&
+      !(wanted.folds && isSameField(one, { ...wanted, folds: undefined })) &&
+      [pathText(one.path), `$.${one.name}`].includes(pathText(wanted.path)),
+  );
+}
+
+/** Names the index that needs the fewest further conditions, on the fields before one that the query uses. */
+function lackedConditions({ covering, filter, order }: Query): string | null {
+  const [sorted] = order.fields;
+  const isUsed = (field: Field): boolean =>
+    (hasWords(field) || !order.isRanked) &&
+    (conditionOn(field, filter) !== undefined || (sorted !== undefined && isSameField(sorted.field, field)));
+  const [nearest] = covering
+    .flatMap(partsOf)
+    .map(({ index, fields }) => ({ index, leading: fields.slice(0, Math.max(0, fields.findIndex(isUsed))) }))
+    .filter(({ leading }) => leading.length > 0 && !leading.some(hasWords))
+    .sort((a, b) => a.leading.length - b.leading.length);
+  if (nearest === undefined) return null;
+  const values = nearest.leading.map(({ path, type }) => `a ${type} for ${pathText(path)}`).join(" and ");
+  const lists = order.isRanked ? ", or a list of a few hundred at most" : "";
+  return `the index ${quoted(nearest.index.name)} would serve the query if where gave ${values}${lists}`;
 }
 
 /** Throws if more than an index is missing for `$relevance`. `unranked` are the plans of the query without it. */
@@ -81,63 +133,7 @@ export function requireRanked(unranked: readonly IndexPlan[], filter: Filter): v
   throw new EnvelopeError("NO_INDEX", `the index ${quoted(older.name)} cannot rank, because it ${cause}. ${advice}`);
 }
 
-interface WantedField {
-  readonly field: Field;
-  /** Null if no condition tells it. */
-  readonly type: string | null;
-}
-
-/** The first field of an index that would answer the query. Only after an equality can a second one give the order. */
-function fieldToIndex({ filter, order, wanted }: Query): WantedField | undefined {
-  const [leading] = order.fields;
-  const conditions = conjunctsOf(filter).filter((one) => !order.isRanked || hasSearch(one));
-  if (leading !== undefined && (conditions.length === 0 || (wanted.kind === "page" && isUnindexable(filter))))
-    return { field: leading.field, type: null };
-  const usable = conditions.filter((one) => one.kind === "within").filter((one) => typeIn(one) !== null);
-  const equality =
-    order.fields.length === 0 ? undefined : usable.find(({ intervals }) => intervals.every((one) => one.isPoint));
-  const first = equality ?? usable[0];
-  return first && { field: first.field, type: typeIn(first) };
-}
-
-/** The type of an index's field that serves the condition; null if there is none. */
-function typeIn({ field, intervals }: Within): string | null {
-  if (hasWords(field)) return "searchable";
-  const hasTag = (tag: string): boolean => intervals.every(({ low, high }) => low[0] === tag && high !== ABOVE_ALL);
-  return Object.entries(TAGS).find(([, tag]) => hasTag(tag))?.[0] ?? null;
-}
-
-/** Advises an index that begins with `first`, and goes on with the fields of the order. */
-function adviceFor(first: WantedField, { filter, order }: Query): string {
-  const wanted = [first];
-  for (const { field } of order.fields) {
-    if (wanted.some((one) => pathText(one.field.path) === pathText(field.path))) continue;
-    const condition = conditionOn(field, filter);
-    wanted.push({ field, type: condition === undefined ? null : typeIn(condition) });
-  }
-  const fields = wanted.map(({ field, type }): AdvisedField => {
-    return [pathText(field.path), field.folds ? '{ type: "string", caseSensitive: false }' : `"${type ?? "string"}"`];
-  });
-  const unknown = wanted.filter(({ type }) => type === null).map(({ field }) => pathText(field.path));
-  const guessed = wanted.length === 1 ? "the field" : unknown.join(" or ");
-  const hint = unknown.length > 0 ? `, or with "number" or "boolean" if ${guessed} has that type` : "";
-  return indexAdvice(...fields) + hint;
-}
-
 function fieldsIn(filter: Filter): Field[] {
   if ("of" in filter) return [filter.of].flat().flatMap(fieldsIn);
   return "field" in filter ? [filter.field] : [];
-}
-
-/** `type` is source text. */
-type AdvisedField = readonly [path: string, type: string];
-
-/** Shows the call that creates an index. */
-export function indexAdvice(...fields: readonly AdvisedField[]): string {
-  const names = fields.map(([path]) => path.replace(/^\$\./, ""));
-  const name = ["by", ...(names.join().match(/\w+/g) ?? [])].join("_").slice(0, 64);
-  const properties = names.map((one, at) => {
-    return `${/^[a-z]\w*$/i.test(one) ? one : JSON.stringify(one.slice(0, 1024))}: ${fields[at]![1]}`;
-  });
-  return `Create an index, as with indexes.create("${name}", { fields: { ${properties.join(", ")} } })`;
 }

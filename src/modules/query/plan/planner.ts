@@ -12,7 +12,7 @@ import { fieldsWith, parseQuery, type Query, type QueryTerms } from "../language
 import { conjunctsOf } from "../language/where.ts";
 import { competitorsOf } from "./competitors.ts";
 import { foldedFilter, type IndexPlan, plansOn, plansOnMissing, SINGLE_SCORE } from "./index-plan.ts";
-import { noPlan, requireRanked } from "./no-plan.ts";
+import { NoPlan, requireRanked } from "./no-plan.ts";
 import { keyRanges } from "./nulls-last.ts";
 import { type Plan, signatureOfSource } from "./sources.ts";
 
@@ -38,7 +38,7 @@ export function planQuery(all: readonly IndexDefinition[], given: unknown, terms
   const counting = plansOnIgnoredOrder(query);
   const scans = asked.mayScan ? [scanPlan(asked)] : [];
   const candidates = [...own, ...plansOnOlderWords(query), ...missing, ...counting, ...scans];
-  if (candidates.length === 0) throw refusalOf(query);
+  if (candidates.length === 0) throw refusalOf(query, all);
   const fits = ({ source }: Plan): boolean => signature === null || signature === signatureOfSource(source, scope);
   const plans = candidates.filter(fits);
   if (plans.length === 0) throw invalidArgument(NO_CURSOR);
@@ -114,10 +114,11 @@ function scanPlan({ filter, order, scope }: Query): Plan {
   return { source: { kind: "keys", head: "", ranges: keyRanges(scope), filter, sorted }, index: null };
 }
 
-function refusalOf(query: Query): Error {
+function refusalOf(query: Query, all: readonly IndexDefinition[]): Error {
   const { indexes, covering, filter, order } = query;
   if (order.isRanked) requireRanked(plansWithFolded(covering, { ...query, order: NO_ORDER }), filter);
   const serves = (index: IndexDefinition): boolean =>
-    plansWithFolded([index], { ...query, filter: query.filterWith(index.fields) }).length > 0;
-  return noPlan(query, indexes.find(serves));
+    plansWithFolded([index], { ...query, filter: query.filterWith(index.fields) }).length > 0 ||
+    (!order.isRanked && plansOnMissing({ ...query, covering: [index] }, []).length > 0);
+  return new NoPlan({ query, partial: indexes.find(serves), taken: all.map(({ name }) => name) });
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the fields of an index in which most values have another type than it declares. A sample is read each time, so
- * the warning ends when the values are corrected. Any thread.
+ * Samples the types of stored values, for the advice of an index and for the warning that most values have another type
+ * than an index declares. A sample is read each time, so the warning ends when the values are corrected. Any thread.
  */
 import { quoted } from "../../../core/given-options.ts";
 import type { IndexDefinition, IndexField } from "../../../indexing/definition.ts";
@@ -13,7 +13,7 @@ import { OBJECT, TAGS } from "../../../indexing/value-format.ts";
 import { pathOutcome } from "./path-sample.ts";
 
 const VISITS_PER_END = 256;
-const TYPE_NAMES: Readonly<Record<string, string>> = {
+export const TYPE_NAMES: Readonly<Record<string, string>> = {
   [TAGS.boolean]: "a boolean",
   [TAGS.number]: "a number",
   [TAGS.string]: "a string",
@@ -49,15 +49,26 @@ function typeTag(document: JsonDocument, field: IndexField): string {
 /** Null if the samples of the shards give no cause. */
 export function typeWarning({ fields }: IndexDefinition, samples: readonly TypeSample[]): string | null {
   const findings = fields.flatMap((field, at) => {
-    const tags = samples.flatMap((sample) => [...sample[at]!]);
+    const tags = tagsAt(samples, at);
     const others = tags.filter((tag) => tag !== declaredTag(field));
     if (2 * others.length <= tags.length) return [];
-    const [usual] = [...Map.groupBy(others, (tag) => tag).values()].sort((a, b) => b.length - a.length);
-    const share = `${usual!.length} of ${tags.length} sampled values have ${TYPE_NAMES[usual![0]!]} there`;
+    const usual = usualTag(others)!;
+    const count = others.filter((tag) => tag === usual).length;
+    const share = `${count} of ${tags.length} sampled values have ${TYPE_NAMES[usual]} there`;
     return `the field ${quoted(field.name)} has the type ${field.type}, but ${share}`;
   });
   if (findings.length === 0) return null;
   return `${findings.join("; ")}. Conditions of the declared type do not find them; convert the values, or change the type`;
+}
+
+/** The tags of one field in the samples of all shards. */
+export function tagsAt(samples: readonly TypeSample[], at: number): string[] {
+  return samples.flatMap((sample) => [...sample[at]!]);
+}
+
+/** The most frequent one. */
+export function usualTag(tags: readonly string[]): string | undefined {
+  return [...Map.groupBy(tags, (tag) => tag).values()].sort((a, b) => b.length - a.length)[0]?.[0];
 }
 
 function declaredTag(field: IndexField): string | null {

@@ -28,7 +28,7 @@ import { compareHits, type NearestRequest, type NearHit, type WalkStep } from ".
 import { rangeOfPrefix } from "../../../indexing/rows.ts";
 import type { ScanEntry } from "../../../record/result.ts";
 import { NodeIndexes } from "../node.ts";
-import { indexAdvice } from "../plan/no-plan.ts";
+import { indexAdvice } from "../plan/index-advice.ts";
 import { LIMIT_MAX, PAGE_BYTES_MAX, usableIndexes } from "../language/query.ts";
 import { planQuery } from "../plan/planner.ts";
 import { scanOf } from "../plan/sources.ts";
@@ -215,8 +215,12 @@ function vectorPart(
   const covering = parts.find(({ index }) => asked.every((prefix) => covers(index.prefixes, prefix)));
   if (covering !== undefined || parts.length === 1) return covering ?? parts[0]!;
   const type = `{ type: "vector", dimensions: ${Array.isArray(vector) || vector instanceof Float32Array ? vector.length : "…"} }`;
+  const taken = indexes.map((index) => index.name);
   throw parts.length === 0
-    ? new EnvelopeError("NO_INDEX", `no index has a vector field ${quoted(name)}. ${indexAdvice([name, type])}`)
+    ? new EnvelopeError(
+        "NO_INDEX",
+        `no index has a vector field ${quoted(name)}. ${indexAdvice([[name.replace(/^\$\./, "").slice(0, 1024), type]], taken)}`,
+      )
     : invalidArgument(`several indexes have the vector field ${quoted(name)}; give the option index or prefix`);
 }
 

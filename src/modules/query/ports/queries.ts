@@ -16,6 +16,7 @@ import { explanationOf } from "../plan/plan-text.ts";
 import { type PlannedQuery, planQuery } from "../plan/planner.ts";
 import { type Answered, fingerprintOf, type Reply, type Round, race } from "../run/race.ts";
 import { type Begun, relayPage, type SentQuery } from "./relayed-page.ts";
+import { withTypedAdvice } from "./samples.ts";
 import { lookUp, performing, type Requester, readShards, unreadyError, withDefinitions } from "./shard-reads.ts";
 
 export type { SentQuery };
@@ -106,13 +107,15 @@ export function aggregatedOf({ by }: AskedTotal, { page, index }: Answered): Agg
   return { result: null, groups: results.map(([value, result]) => ({ value: jsonOfValue(value), result })), index };
 }
 
-/** The plans of a page as text. It reads no shard of the bucket. */
+/** The plans of a page as text. Only a refusal reads a shard of the bucket. */
 export function explain(requester: Requester, options: unknown): Waiting<string> {
-  return performing(requester, readingTask(requester, "find|explain"), function* (bucket) {
+  function* explanation(bucket: BucketRef): Waiting<string> {
     yield* lookUp(requester, bucket, true);
     const readable = requester.actor.principal.readablePrefixes(bucket.name);
     return explanationOf(planQuery(bucket.indexes, options, { readable }));
-  });
+  }
+  const task = readingTask(requester, "find|explain");
+  return performing(requester, task, (bucket) => withTypedAdvice(requester, bucket, explanation(bucket)));
 }
 
 /** Needs the right to read some keys of the bucket. */
@@ -136,13 +139,14 @@ function answer(requester: Requester, bucket: BucketRef, options: unknown, quest
   };
   let { begun } = question;
   const plan = (): PlannedQuery => planQuery(bucket.indexes, options, terms);
-  return withDefinitions(requester, bucket, plan, (planned) => {
+  const answering = withDefinitions(requester, bucket, plan, (planned) => {
     const fits = begun?.bucketId === bucket.id && begun.layout === layoutOf(bucket);
     const rounds = fits && begun!.fingerprint === fingerprintOf(planned) ? begun!.rounds : [];
     // A repeated run has to see the present.
     begun = undefined;
     return runRace(requester, bucket, planned, rounds);
   });
+  return withTypedAdvice(requester, bucket, answering);
 }
 
 /** The first rounds have been answered already. Returns an error if no plan is usable. */

@@ -15,15 +15,7 @@ import { isBucketName } from "../../../server/access/bucket-name.ts";
 import { pagedKeys } from "../../../server/scan/key-walk.ts";
 import type { Found } from "../../../wire/found-format.ts";
 import { NodeIndexes } from "../node.ts";
-import {
-  ABANDONED,
-  CREATED_ANEW,
-  firstTurn,
-  inBucket,
-  noteBegun,
-  type Requester,
-  takesFirstTurn,
-} from "./shard-reads.ts";
+import { ABANDONED, CREATED_ANEW, firstTurn, noteBegun, type Requester, takesFirstTurn } from "./shard-reads.ts";
 
 /** The steps that a query has taken before its run, and the state of the bucket in which they fit. */
 export interface Begun extends Progress {
@@ -88,7 +80,9 @@ function send(requester: Requester, bucket: BucketRef | null, sent: SentQuery, d
     if (layoutOf(bucket) !== layout) goOn();
     // A shard of 0.11.0 refuses an option that it does not know, but takes the steps that this node plans for it.
     else if (isError(answer) && answer.code === "INVALID_ARGUMENT" && !features.isAgreed(Feature.querySteps)) goOn();
-    else if (isError(answer)) done(inBucket(bucket, new EnvelopeError(answer.code, answer.message)));
+    // The node adds the types of stored values to the advice.
+    else if (isError(answer) && answer.code === "NO_INDEX") goOn();
+    else if (isError(answer)) done(new EnvelopeError(answer.code, answer.message));
     else if (bucket.seed !== seed) done(CREATED_ANEW);
     else if ("rounds" in answer) goOn(begunIn(bucket, answer));
     else if (isUnready(answer)) goOn();

@@ -86,7 +86,7 @@ function* namingBucket<Value>(bucket: BucketRef, work: (bucket: BucketRef) => Wa
 }
 
 /** Adds the name of the bucket to a missing index. */
-export function inBucket({ name }: BucketRef, error: EnvelopeError): EnvelopeError {
+function inBucket({ name }: BucketRef, error: EnvelopeError): EnvelopeError {
   return error.code === "NO_INDEX"
     ? new EnvelopeError(error.code, `in the bucket ${quoted(name)}, ${error.message}`)
     : error;
