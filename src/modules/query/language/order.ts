@@ -80,10 +80,14 @@ function isRequired(field: Field, filter: Filter): boolean {
 
 /** The first condition that every match meets with a value that the field has. */
 export function conditionOn(field: Field, filter: Filter): Within | undefined {
-  const tag = tagOf(field);
-  const hasType = ({ low, high }: Interval): boolean =>
-    low !== "" && (tag === null || low[0] === tag) && high !== ABOVE_ALL;
   for (const one of conjunctsOf(filter))
-    if (one.kind === "within" && isSameField(one.field, field) && one.intervals.every(hasType)) return one;
+    if (one.kind === "within" && isSameField(one.field, field) && haveTag(one.intervals, tagOf(field))) return one;
   return undefined;
+}
+
+/** With null, any one type will do for each interval. */
+function haveTag(intervals: readonly Interval[], tag: string | null): boolean {
+  for (const { low, high } of intervals)
+    if (low === "" || (tag !== null && low[0] !== tag) || high === ABOVE_ALL) return false;
+  return true;
 }

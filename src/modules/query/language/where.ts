@@ -242,7 +242,8 @@ export function isSameField(field: Field, other: Field): boolean {
   if (field.type !== other.type && (hasWords(field) || hasWords(other))) return false;
   if (field.laterPaths !== other.laterPaths && JSON.stringify(field.laterPaths) !== JSON.stringify(other.laterPaths))
     return false;
-  return field.path.every((step, at) => step === path[at]);
+  for (let at = 0; at < path.length; at++) if (field.path[at] !== path[at]) return false;
+  return true;
 }
 
 /**

@@ -5,7 +5,7 @@
 import { type Field, hasWords, type IndexDefinition } from "../../../indexing/definition.ts";
 import { partsOf } from "../../../indexing/entry-format.ts";
 import type { Filter, MergeScan, PageSink, RangeScan } from "../../../indexing/query-types.ts";
-import { cutInterval, type Interval, MISSING } from "../../../indexing/value-format.ts";
+import { areWhole, type Interval, MISSING } from "../../../indexing/value-format.ts";
 import { conjunctsOf, isSameField, rulesOut } from "../language/where.ts";
 
 /** No step can end while it reads the values of its winners, so it has at most so many. */
@@ -74,6 +74,6 @@ function isProven(filter: Filter, scan: RangeScan | MergeScan): boolean {
 
 function areSameAndWhole(intervals: readonly Interval[], others: readonly Interval[]): boolean {
   const isSame = (one: Interval, at: number): boolean =>
-    one.low === others[at]!.low && one.high === others[at]!.high && cutInterval(one) === one;
-  return intervals.length === others.length && intervals.every(isSame);
+    one.low === others[at]!.low && one.high === others[at]!.high;
+  return intervals.length === others.length && intervals.every(isSame) && areWhole(intervals);
 }

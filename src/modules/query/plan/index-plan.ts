@@ -8,7 +8,7 @@ import { type IndexPart, mistypedMark, partsOf, tagOf } from "../../../indexing/
 import type { Filter, MergeScan, OrderField, RangeScan } from "../../../indexing/query-types.ts";
 import { type Range, rangeOfPrefix } from "../../../indexing/rows.ts";
 import { type Marks, marksOf } from "../../../indexing/search-words.ts";
-import { cutInterval, intervalOf, MISSING, unionOf } from "../../../indexing/value-format.ts";
+import { areWhole, cutInterval, intervalOf, MISSING, unionOf } from "../../../indexing/value-format.ts";
 import { conditionOn } from "../language/order.ts";
 import { fieldsWith, type Query } from "../language/query.ts";
 import {
@@ -92,6 +92,7 @@ export function plansOn(
  * as a scan of the keys does.
  */
 export function plansOnMissing({ covering, filter, scope }: Query, sorted: readonly OrderField[]): IndexPlan[] {
+  if (!conjunctsOf(filter).some(({ kind }) => kind === "not")) return [];
   return covering.flatMap((index): IndexPlan | [] => {
     const field = index.listsMissing ? ruledOutField(index, filter) : null;
     if (field === null) return [];
@@ -227,8 +228,8 @@ function rangesOf(head: string, walked: readonly OrderField[], mergedField: numb
   let isWhole = true;
   for (let at = 0; walked[at]?.intervals; at++) {
     const intervals = walked[at]!.intervals!;
-    const cut = unionOf(intervals.map(cutInterval));
-    isWhole &&= cut.every((one, place) => one === intervals[place]);
+    const cut = areWhole(intervals) ? intervals : unionOf(intervals.map(cutInterval));
+    isWhole &&= cut === intervals;
     const [outer, outerStarts] = [ranges, starts];
     ranges = [];
     starts = [];
@@ -314,7 +315,8 @@ function restrictions({ index, fields }: IndexPart, { filter, order, mayScan }: 
   const isInOrder = order.fields.length === 0;
   const walk: Restrictions = { walked: [], usedCount: 0, pointCount: 0, isInOrder, orderField: -1, mergedField: -1 };
   let rangeCount = 1;
-  for (const [at, field] of fields.entries()) {
+  for (let at = 0; at < fields.length; at++) {
+    const field = fields[at]!;
     const isOpen = at === walk.pointCount && isOrdered(field);
     const found = isOpen ? conditionOn(field, filter)?.intervals : undefined;
     const used = found !== undefined && rangeCount * found.length <= RANGES_MAX ? found : null;
