@@ -1,12 +1,15 @@
 /** An entry answers for the fields that it holds. That changes no result, and saves the reads of values. */
 import { expect, mock, test } from "bun:test";
+import { is } from "../../../src/client.ts";
 import { byteString, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { caught } from "../../../src/core/errors.ts";
 import { Random } from "../../../src/core/random.ts";
+import { open } from "../../../src/embedded.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { planQuery } from "../../../src/modules/query/plan/planner.ts";
 import { scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
+import { limitVisits } from "./counted-steps.ts";
 import { MemoryRows } from "./memory-rows.ts";
 import { ALL_KEYS, alone, raced } from "./memory-runs.ts";
 
@@ -139,6 +142,29 @@ test("the steps of an offset in one shard only count its hits, apart from the la
   const { keys, valueCount } = costOf(orders(1), { offset: 250, limit: 1 }, undefined, { visitsMax: 32, change });
   const lengths = change.mock.calls.map(([{ hits }]) => hits.length);
   expect([keys, valueCount, lengths.length > 3, Math.max(...lengths)]).toEqual([["k250"], 2, true, 2]);
+});
+
+test("repeated offsets and counts pass remembered stretches, also beside arrays and between writes", async () => {
+  const seed = newSeed();
+  const random = new Random(seed);
+  await using db = await open({ path: ":memory:", shards: 1 });
+  const bucket = db.bucket("0");
+  await bucket.indexes.create("byN", { fields: { n: "number" } });
+  let numbers = Array.from({ length: 1500 }, (_, n) => n);
+  await bucket.putMany(numbers.map((n) => [`${n}`, { n: n % 400 === 7 ? [n, n + 0.5] : n }]));
+  for (let round = 0; round < 20; round++) {
+    using _ = limitVisits(random.pick([4, 64, 2048]));
+    const offset = random.below(1600);
+    const page = await bucket.find({ orderBy: "n", offset, limit: 2 });
+    const keysOf = ({ entries }) => entries.map(({ key }) => Number(key));
+    expect(keysOf(page), `seed ${seed}`).toEqual(numbers.slice(offset, offset + 2));
+    const earlier = page.previous && keysOf(await bucket.find({ orderBy: "n", before: page.previous, limit: 1 }));
+    expect(earlier ?? [], `seed ${seed}`).toEqual(numbers.slice(0, offset).slice(-1));
+    expect(await bucket.find({ where: { n: is({ gte: 0 }) } }).count(), `seed ${seed}`).toBe(numbers.length);
+    const deleted = random.pick(numbers);
+    numbers = numbers.filter((n) => n !== deleted);
+    await bucket.delete(`${deleted}`);
+  }
 });
 
 test("a sort whose winners are too long for one step gives the same page", () => {

@@ -1,7 +1,4 @@
-/**
- * An index-only count: it takes entries, and remembered stretches of them, for their documents. An entry that follows a
- * candidate in the batch counts only when that candidate has been judged, because the step may end there. Any thread.
- */
+/** A count that tests nothing: it takes entries, and remembered stretches of them, for their documents. Any thread. */
 import { byteString, hasStringAt } from "../../../core/bytes/bytes.ts";
 import { HEAD_BYTES, isOnlyEntry } from "../../../indexing/entry-format.ts";
 import type { Counter, KeyPlace, Range, Row, Stretch } from "../../../indexing/rows.ts";
@@ -26,12 +23,9 @@ class Group implements Range {
 
 export class EntryCounts implements Counter {
   readonly groupOf: Counter["groupOf"];
-  /** The candidates in the batch. */
-  batchCount = 0;
   readonly #found: StepMatches;
   /** The place of the group in an entry; −1 in a count without groups. */
   readonly #groupAt: number;
-  readonly #waiting: { readonly group: string; readonly count: number; readonly batchCount: number }[] = [];
   /** The group of the last entry or stretch, which its neighbours often share. */
   #last: Group | null = null;
 
@@ -61,18 +55,9 @@ export class EntryCounts implements Counter {
     return true;
   }
 
-  /** Counts the waiting entries that follow at most so many candidates of the batch, and forgets the others. */
-  endBatch(candidateCount: number): void {
-    this.batchCount = 0;
-    for (const { group, count, batchCount } of this.#waiting) if (batchCount <= candidateCount) this.#add(group, count);
-    this.#waiting.length = 0;
-  }
-
   #add(group: string, count: number): void {
-    const { batchCount } = this;
     const { totals } = this.#found.sink;
-    if (batchCount > 0) this.#waiting.push({ group, count, batchCount });
-    else if (totals === null) this.#found.matchCount += count;
+    if (totals === null) this.#found.matchCount += count;
     else if (group !== MISSING) totals.addCount(group, count);
   }
 

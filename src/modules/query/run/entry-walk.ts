@@ -26,7 +26,6 @@ import { BATCH_KEYS_MAX, KeyBatch, type QueriedRows } from "../../../indexing/ke
 import type { MergeScan, QueryStep, RangeScan, Scope, Sink } from "../../../indexing/query-types.ts";
 import {
   Budget,
-  detached,
   keyOf,
   type Row,
   type Stretch,
@@ -45,6 +44,7 @@ import { KeySlice } from "./sinks.ts";
 
 /** A smaller batch would save less work than its own look-up costs. */
 const BATCH_KEYS_MIN = 8;
+const WAITING_ENTRIES_MAX = 1024;
 
 // One of each for the thread.
 const BATCH = new KeyBatch();
@@ -96,8 +96,9 @@ export class EntryWalk {
   readonly #termBytes: number;
   readonly #meetsOnce: boolean;
   #state: "gathering" | "judging" | "cut" = "gathering";
-  /** The batch is looked up when it has so many entries. */
+  /** The batch is looked up when it has so many entries, or when so many others wait for it. */
   #wantedCount = 0;
+  #waitingMax = 0;
   #entriesPerHit: number;
   /** In the state `cut`, the last entry that was judged. The next step walks the later ones again. */
   #cutAt = "";
@@ -162,7 +163,9 @@ export class EntryWalk {
   #beginBatch(): void {
     assert(this.#state === "gathering", "a walk that was cut begins no batch");
     const { sink, matchCount, wasteLeft } = this.#found;
-    const neededCount = this.#scan.sorted === null ? this.#entriesPerHit * (sink.limit - matchCount) : BATCH_KEYS_MAX;
+    const hitCount = this.#scan.sorted === null ? sink.limit - matchCount : Number.POSITIVE_INFINITY;
+    const neededCount = this.#entriesPerHit * hitCount;
+    this.#waitingMax = Math.min(WAITING_ENTRIES_MAX, hitCount, Math.max(BATCH_KEYS_MIN, wasteLeft));
     this.#wantedCount = Math.min(BATCH_KEYS_MAX, neededCount, Math.max(BATCH_KEYS_MIN, wasteLeft / CANDIDATE_WORK));
     this.#entriesPerHit = Math.min(BATCH_KEYS_MAX, 4 * this.#entriesPerHit);
     BATCH.count = 0;
@@ -170,6 +173,7 @@ export class EntryWalk {
 
   /** Returns whether the entry counts towards `entriesMax`. */
   #visit(entry: Row): boolean {
+    if (this.#state === "cut") return false;
     assert(this.#state === "gathering", "entries are visited only between two look-ups");
     const { marks } = this.#scan;
     const isLater = this.#termBytes > 0 && isLaterEntry(entry, this.#termBytes, takesHighest(this.#scope));
@@ -177,7 +181,7 @@ export class EntryWalk {
     const keyOffset = keyStartOf(entry.bytes, entry.start, entry.end);
     if (!isInScope(this.#scope, entry, keyOffset)) return this.#pass(1, 1);
     const isFirst = this.#meetsOnce || isOnlyEntry(entry);
-    if (this.#counts?.takeEntry(entry, isFirst) === true) return this.#pass(1 / UNREAD_PER_VISIT, 0);
+    if (BATCH.count === 0 && this.#counts?.takeEntry(entry, isFirst)) return this.#pass(1 / UNREAD_PER_VISIT, 0);
     const document = this.#document;
     const isTested = document === null ? isFirst : isOnlyEntry(entry) && document.read(entry, keyOffset);
     const sortKeys = isTested && document !== null ? this.#sortKeysOf(document) : "";
@@ -190,9 +194,9 @@ export class EntryWalk {
       ARE_FIRST[BATCH.count] = Number(isFirst);
       SORT_KEYS[BATCH.count] = isTested ? sortKeys : null;
       BATCH.add(entry, keyOffset);
-      if (this.#counts !== null) this.#counts.batchCount = BATCH.count;
     }
-    if (BATCH.count > 0 && BATCH.count + this.#waiting.length >= this.#wantedCount) this.#lookUp();
+    if (BATCH.count > 0 && (BATCH.count >= this.#wantedCount || this.#waiting.length >= this.#waitingMax))
+      this.#lookUp();
     return true;
   }
 
@@ -219,17 +223,18 @@ export class EntryWalk {
     return false;
   }
 
+  /** The step may end at any entry of the batch, so those are judged first. */
   #take(stretch: Stretch): boolean {
-    assert(this.#state === "gathering", "stretches are taken only between two look-ups");
-    if (!(this.#counts?.take(stretch) ?? this.#skip(stretch))) return false;
+    if (this.#state === "gathering" && BATCH.count > 0) this.#lookUp();
+    if (this.#state === "cut" || !(this.#counts?.take(stretch) ?? this.#skip(stretch))) return false;
     this.budget.left -= 1 / UNREAD_PER_VISIT;
     return true;
   }
 
-  /** Takes a stretch that lies within an offset. The candidates in the batch would have to be counted before it. */
+  /** Takes a stretch that lies within an offset. */
   #skip({ count }: Stretch): boolean {
     const found = this.#found;
-    if (BATCH.count > 0 || found.matchCount + count > found.sink.skipCount) return false;
+    if (found.matchCount + count > found.sink.skipCount) return false;
     found.matchCount += count;
     return true;
   }
@@ -244,25 +249,23 @@ export class EntryWalk {
       const version = rows.foundAt(at);
       if (version !== null) this.#judge(at, found.read(version));
       if (version !== null && (found.isSpent || rows.isDiskSlow()))
-        return this.#cut(byteString(BATCH.bytes, BATCH.ends[at], BATCH.ends[at + 1]), at);
+        return this.#cut(byteString(BATCH.bytes, BATCH.ends[at], BATCH.ends[at + 1]));
       while (this.#waiting[0]?.batchCount === at + 1) {
         const { entry, keyOffset, sortKeys } = this.#waiting.shift()!;
         this.#document?.read(entry, keyOffset);
         this.#addEntry(entry, keyOffset, sortKeys);
-        if (found.isSpent) return this.#cut(keyOf(entry), at);
+        if (found.isSpent) return this.#cut(keyOf(entry));
       }
     }
-    this.#counts?.endBatch(BATCH.count);
     this.#state = "gathering";
     this.#beginBatch();
   }
 
-  /** Ends the step with this entry. It is, or follows, the one at this place of the batch. */
-  #cut(entry: string, at: number): void {
+  /** Ends the step with this entry. */
+  #cut(entry: string): void {
     this.#state = "cut";
     this.#cutAt = entry;
     this.budget.left = this.#found.budget.left = 0;
-    this.#counts?.endBatch(at);
   }
 
   #judge(at: number, version: Version): void {
@@ -295,7 +298,9 @@ function addsNumbers(sink: Sink): boolean {
   return sink.kind === "totals" && (sink.aggregate.function === "sum" || sink.aggregate.function === "average");
 }
 
-function detachedRow(row: Row): Row {
-  const keyMemory = row.keyMemory.slice(row.keyStart, row.keyEnd);
-  return { ...detached(row), keyMemory, keyStart: 0, keyEnd: keyMemory.length };
+/** A copy of the key and the expiry. */
+function detachedRow({ kind, keyMemory, keyStart, keyEnd, expiryMs, stampHigh, stampLow }: Row): Row {
+  const key = keyMemory.slice(keyStart, keyEnd);
+  // biome-ignore format: a list
+  return { kind, bytes: key, start: 0, end: 0, expiryMs, stampHigh, stampLow, keyMemory: key, keyStart: 0, keyEnd: key.length };
 }
