@@ -10,7 +10,6 @@ import { MemoryRows } from "./memory-rows.ts";
 import { ALL_KEYS, raced } from "./memory-runs.ts";
 
 const LISTING_COUNT = 4000;
-const TAGS_MAX = 4;
 const TYPES = { tenant: "number", tags: "number", status: "number", at: "number", price: "number" };
 // biome-ignore format: a list
 const INDEXES = [
@@ -25,10 +24,10 @@ const INDEXES = [
 const skewed = (random: Random, count: number): number => random.below(1 + random.below(1 + random.below(count)));
 
 /** No two listings tie in an order. The status depends on the time, and the keys follow neither. */
-function listings(random: Random, shardCount: number): MemoryRows[] {
+function listings(random: Random, shardCount: number, tagsMax = 4): MemoryRows[] {
   const shards = Array.from({ length: shardCount }, () => new MemoryRows(INDEXES));
   for (let at = 0; at < LISTING_COUNT; at++) {
-    const tags = Array.from({ length: random.below(TAGS_MAX + 1) }, () => skewed(random, 60));
+    const tags = Array.from({ length: random.below(tagsMax + 1) }, () => skewed(random, 60));
     const status = at < LISTING_COUNT / 2 ? 0 : 1 + skewed(random, 8);
     const listing = { tenant: skewed(random, 6), tags, status, at, price: (at * 1237) % LISTING_COUNT };
     shards[at % shardCount].put(`k${random.u32()}.${at}`, listing);
@@ -97,4 +96,18 @@ test("the newest listings with a common tag come from the index of the order, an
   expect(newest(0).examined).toBeLessThan(300);
   const rare = newest(40);
   expect([rare.index, rare.examined]).toEqual(["tenant tags", rare.keys.length]);
+});
+
+test("an index with a long array that the query does not use gives way to one without it", () => {
+  const shards = listings(new Random(1), 1, 40);
+  const [withTags, withStatus] = ["tenant tags", "tenant status"].map((name) =>
+    INDEXES.find((one) => one.name === name),
+  );
+  const options = { where: { tenant: 1 }, orderBy: "price", limit: 20 };
+  const best = pageWith(shards, [withStatus], options);
+  const page = pageWith(shards, [withTags, withStatus], options);
+  expect(pageWith(shards, [withTags], options).work).toBeGreaterThan(10 * best.work);
+  expect([page.keys, page.index]).toEqual([best.keys, "tenant status"]);
+  expect(page.work).toBeLessThan(5 * best.work);
+  expect(pageWith(shards, [withStatus, withTags], options).work).toBe(best.work);
 });

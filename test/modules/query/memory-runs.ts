@@ -49,5 +49,5 @@ export function raced(shards, planned, how = {}) {
 /** Runs one plan without competitors. `request` replaces parts of the query, and of the page that it wants. */
 export function alone(shards, { query }, plan, how = {}, { after = query.after, ...page } = {}) {
   const changed = { ...query, after, wanted: { ...query.wanted, ...page } };
-  return raced(shards, { query: changed, plans: [plan], competitorsOf: () => [] }, how);
+  return raced(shards, { query: changed, plans: [{ ...plan, standsBy: undefined }], competitorsOf: () => [] }, how);
 }

@@ -28,9 +28,13 @@ export function competitorsOf(first: IndexPlan, query: Query, planned: () => rea
   );
   // Without an order, the winner of a search decides the order of its hits. So no further plan may change who wins.
   const isOpen = !query.namesIndex && query.covering.length > 1 && (!search || query.order.fields.length > 0);
-  for (const other of isOpen ? inOrderOf(first, query) : [])
-    if (!chosen.some((earlier) => isAsGood(earlier, other))) chosen.push(other);
-  return [...chosen.slice(1), ...lists].slice(0, COMPETITORS_MAX);
+  const standing: IndexPlan[] = [];
+  for (const other of isOpen ? inOrderOf(first, query) : []) {
+    const better = [...chosen, ...standing].filter((earlier) => isAsGood(earlier, other));
+    if (better.length === 0) chosen.push(other);
+    else if (better.every((earlier) => mayRepeatMore(earlier, other))) standing.push({ ...other, standsBy: true });
+  }
+  return [...chosen.slice(1), ...lists, ...standing].slice(0, COMPETITORS_MAX);
 }
 
 /**
@@ -92,6 +96,12 @@ function mergingPlans(first: IndexPlan, query: Query, sorted: readonly OrderFiel
 function isAsGood(plan: IndexPlan, other: IndexPlan): boolean {
   const isRestricted = (field: Field): boolean => restrictedBy(plan).some((one) => isSameField(one, field));
   return plan.orderedCount >= other.orderedCount && restrictedBy(other).every(isRestricted);
+}
+
+/** A document has an entry for each element of an array, also in a field that the query does not use. */
+function mayRepeatMore({ scan, restrictedCount }: IndexPlan, other: IndexPlan): boolean {
+  const isShared = ({ field }: OrderField): boolean => other.scan.walked.some((one) => isSameField(one.field, field));
+  return !scan.walked.slice(restrictedCount).every((one) => one.intervals !== null || isShared(one));
 }
 
 function restrictedBy({ scan, restrictedCount }: IndexPlan): Field[] {

@@ -19,7 +19,7 @@ type Tested = Omit<Covering, "held">;
 /** The plan that a page begins with, those that race it, and the one that answers while its index is not ready. */
 export function explanationOf({ query, plans, competitorsOf }: PlannedQuery): string {
   const [first, spare] = plans as readonly [Plan, Plan?];
-  const racing = competitorsOf(first);
+  const racing = competitorsOf(first).filter(({ standsBy }) => !standsBy);
   const isNew = spare !== undefined && !racing.some(({ index }) => index === spare.index);
   return [
     planText("", first, query),

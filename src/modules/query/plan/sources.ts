@@ -12,6 +12,8 @@ export interface Plan {
   readonly source: Source;
   /** Null in a scan of the keys. */
   readonly index: IndexDefinition | null;
+  /** A competitor that joins the race only if arrays make another plan read values repeatedly. */
+  readonly standsBy?: true;
 }
 
 export type Source = KeyScan | RangeScan | MergeScan | NullsLast | Missing | PostingLists | RankedLists | Prefixed;

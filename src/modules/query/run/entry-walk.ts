@@ -191,6 +191,7 @@ export class EntryWalk {
       else this.#waiting.push({ entry: detachedRow(entry), keyOffset, sortKeys, batchCount: BATCH.count });
       this.#pass(this.#found.weight / UNREAD_PER_VISIT, 0);
     } else {
+      this.#found.hasRepeats ||= !isFirst;
       ARE_FIRST[BATCH.count] = Number(isFirst);
       SORT_KEYS[BATCH.count] = isTested ? sortKeys : null;
       BATCH.add(entry, keyOffset);

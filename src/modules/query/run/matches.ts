@@ -43,6 +43,7 @@ export class StepMatches {
   /** The values that the step has read. */
   examinedCount = 0;
   wastedCount = 0;
+  hasRepeats = false;
   readonly #rows: QueriedRows;
   readonly #step: QueryStep;
   readonly #scan: Exclude<Scan, PostingScan>;

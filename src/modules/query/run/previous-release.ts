@@ -121,13 +121,14 @@ function newScan({ plan, listing, candidates }: OldStep): Scan {
 }
 
 export function oldAnswer(answer: QueryAnswer, step: QueryStep): OldAnswer {
-  const { totals, ...rest } = answer;
+  // The flag of `hasRepeats` has another meaning in 0.11.0.
+  const old = { ...answer, hasStrays: answer.hasMistyped, hasRepeats: false };
+  const { totals, ...rest } = old;
   const counts = countsOf(step);
-  if (counts === null) return { ...answer, hasStrays: answer.hasMistyped };
+  if (counts === null) return old;
   counts.add(totals!);
   return {
     ...rest,
-    hasStrays: answer.hasMistyped,
     groups: counts.results().map(([value, json]) => [value, Number(json)]),
   };
 }

@@ -62,6 +62,7 @@ function answerOf(rows: QueriedRows, step: QueryStep, index: IndexDefinition | n
     reached,
     hasWide,
     hasMistyped,
+    hasRepeats: found.hasRepeats,
     hasNulls: reached === null && nulls !== undefined && hasEntries(rows, nulls),
   };
   return found.sink.totals === null ? answer : { ...answer, totals: found.sink.totals.pack() };

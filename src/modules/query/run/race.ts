@@ -72,6 +72,7 @@ interface Spent {
   examined: number;
   runCount: number;
   listedBytes: number;
+  hasRepeats: boolean;
 }
 
 /** The `wasteMax` of the first round, for all its steps together. */
@@ -90,7 +91,7 @@ export function fingerprintOf({ query, plans, competitorsOf }: PlannedQuery): nu
 
 /** Gives the page of the plan that finishes first, unless no plan is usable. Throws the errors of a query. */
 export function* race({ query, plans, competitorsOf }: PlannedQuery, shards: readonly number[]): Race {
-  const spent = { examined: 0, runCount: 0, listedBytes: 0 };
+  const spent = { examined: 0, runCount: 0, listedBytes: 0, hasRepeats: false };
   let unusable: Unusable | undefined;
   for (const plan of plans) {
     const outcome = yield* heat([plan, ...competitorsOf(plan)], query, shards, spent);
@@ -107,7 +108,8 @@ function* heat(plans: readonly Plan[], query: Query, shards: readonly number[], 
     return { plan, rounds: runSource(plan.source, shards, query), next: null, wastedCount: at === 0 ? 0 : HEAD_START };
   });
   for (;;) {
-    const [runner, other] = runners.toSorted((a, b) => a.wastedCount - b.wastedCount) as [Runner, Runner?];
+    const racing = runners.filter(({ plan }) => !plan.standsBy || spent.hasRepeats);
+    const [runner, other] = racing.sort((a, b) => a.wastedCount - b.wastedCount) as [Runner, Runner?];
     const { plan } = runner;
     if (runner.next === null) spent.runCount += 1;
     runner.next ??= runner.rounds.next([]);
@@ -134,6 +136,7 @@ function take(runner: Runner, answers: readonly (QueryAnswer | Unready)[], spent
     if (isUnready(answer)) continue;
     runner.wastedCount += answer.wastedCount;
     spent.examined += answer.examinedCount;
+    spent.hasRepeats ||= answer.hasRepeats === true;
     spent.listedBytes += answer.listed?.length ?? 0;
   }
   const unready = answers.find(isUnready);
