@@ -66,7 +66,12 @@ test("it is refused beside before, and with a cursor of another order", async ()
   expect(await refusalOf(db.rows.find({ ...BY_N, before: until, until }))).toEndWith(
     "until and before exclude each other",
   );
-  for (const options of [{ until: ofKeys }, { until, after: ofKeys }, { until, reverse: true }, { until: "nonsense" }])
+  for (const options of [
+    { until: ofKeys },
+    { after: until, until: ofKeys },
+    { until, reverse: true },
+    { until: "nonsense" },
+  ])
     expect(await refusalOf(db.rows.find({ ...BY_N, ...options }).delete())).toContain("is not a cursor of this query");
   expect(await refusalOf(db.rows.find(BY_N).delete({ until }))).toContain("takes no filter");
   expect(await db.rows.count()).toBe(5);
@@ -112,16 +117,19 @@ test("a search keeps the ranks of its cursor, and reads no value beyond it", asy
 });
 
 test.each([
-  [0.5, 2],
-  [2, 2],
-  [2.5, 1],
-  [undefined, 1],
-])("a transaction depends only on the rows up to it: a new row with %p gives %d runs", async (n, runCount) => {
+  ["n", 0.5, 2],
+  ["n", 2, 2],
+  ["n", 2.5, 1],
+  ["n", undefined, 1],
+  [["n", "other"], 2, 2],
+  [["n", "other"], 2.5, 1],
+])("a transaction by %j depends only on the rows up to it: a new %p gives %d runs", async (orderBy, n, runCount) => {
   await using db = await filled(10);
-  const until = await db.cursorAfter(3);
+  await db.rows.indexes.create("byBoth", { fields: { n: "number", other: "string" } });
+  const until = await db.cursorAfter(3, { orderBy });
   let runs = 0;
   await db.client.transaction(async (tx) => {
-    const { entries } = await tx.bucket("rows").find({ ...BY_N, until });
+    const { entries } = await tx.bucket("rows").find({ orderBy, until });
     if (runs++ === 0) await db.rows.put("a", { n });
     await tx.bucket("0").put("count", entries.length);
   });
