@@ -182,6 +182,19 @@ test("a maximum under a narrow prefix does not walk the whole index", () => {
   expect([page.totals.results()[0][1], entryCount < 500]).toEqual(['"s0"', true]);
 });
 
+test.each([INDEXES[1], INDEXES[2]])("a sum adds both numbers of [5, 5] in $name", (index) => {
+  const rows = new MemoryRows([index]);
+  rows.put("k", { t: 1, n: [5, 5] });
+  expect(costOf([rows], {}, { function: "sum", field: "n", by: null }).page.totals.results()[0][1]).toBe("10");
+});
+
+test("a minimum and a maximum compare the strings that their entries cut", () => {
+  const rows = new MemoryRows(INDEXES.slice(0, 1));
+  for (const last of "abcdefgh") rows.put(last, { t: 1, s: LONG + last });
+  const resultOf = (name) => costOf([rows], {}, { function: name, field: "s", by: null }).page.totals.results()[0][1];
+  expect(["min", "max"].map(resultOf)).toEqual([`"${LONG}a"`, `"${LONG}h"`]);
+});
+
 test.each(["1e99999", "[5, 1e99999]"])("a sum refuses %s, for which an entry has no room", (json) => {
   const rows = new MemoryRows(INDEXES.slice(0, 1));
   rows.put("k", utf8(`{"t":1,"s":"a","n":${json}}`));

@@ -65,7 +65,9 @@ export function signatureOf(order: readonly OrderField[], scope: Scope, terms: r
   let hash = terms.reduce(hashOn, Number(takesHighest(scope)));
   for (const { field, isOpposed } of order) {
     const kind = (field.folds ? "folded" : hasWords(field) ? field.type : "") + (isOpposed ? "opposed" : "");
-    for (const step of [...field.path, ...(field.laterPaths?.flat() ?? []), kind]) hash = hashOn(hash, String(step));
+    const steps = field.laterPaths === undefined ? field.path : [field.path, ...field.laterPaths].flat();
+    for (const step of steps) hash = hashOn(hash, String(step));
+    hash = hashOn(hash, kind);
   }
   return (hash >>> 0).toString(16).padStart(SIGNATURE_LENGTH, "0");
 }

@@ -3,7 +3,7 @@
  * fields of the part, so the index *covers* a query that needs no other field. Any thread.
  */
 import { type Field, hasWords, type IndexDefinition } from "../../../indexing/definition.ts";
-import { partsOf } from "../../../indexing/entry-format.ts";
+import { partWith } from "../../../indexing/entry-format.ts";
 import type { Filter, MergeScan, PageSink, RangeScan } from "../../../indexing/query-types.ts";
 import { areWhole, type Interval, MISSING } from "../../../indexing/value-format.ts";
 import { conjunctsOf, isSameField, rulesOut } from "../language/where.ts";
@@ -25,7 +25,7 @@ export interface Covering {
 /** An index that does not list mistyped documents, such as one on hashes, has no entry that tells all values. */
 export function coveringOf(scan: RangeScan | MergeScan, index: IndexDefinition): Covering {
   const { head, walked, sorted } = scan;
-  const fields = index.listsStrays ? partsOf(index).find((part) => part.head === head)!.fields : NONE;
+  const fields = index.listsStrays ? partWith(index, head).fields : NONE;
   const held = fields.length > walked.length ? fields.slice(0, walked.length) : fields;
   const hasOrder = sorted === null || sorted.every(({ field }) => placeIn(held, field) >= 0);
   if (scan.isExact) return { held, onEntries: NONE, onValues: NONE, hasOrder };
@@ -73,7 +73,6 @@ function isProven(filter: Filter, scan: RangeScan | MergeScan): boolean {
 }
 
 function areSameAndWhole(intervals: readonly Interval[], others: readonly Interval[]): boolean {
-  const isSame = (one: Interval, at: number): boolean =>
-    one.low === others[at]!.low && one.high === others[at]!.high;
+  const isSame = (one: Interval, at: number): boolean => one.low === others[at]!.low && one.high === others[at]!.high;
   return intervals.length === others.length && intervals.every(isSame) && areWhole(intervals);
 }

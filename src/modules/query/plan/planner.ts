@@ -37,10 +37,10 @@ export function planQuery(all: readonly IndexDefinition[], given: unknown, terms
   const missing = order.isRanked ? [] : plansOnMissing(query, order.fields);
   const counting = plansOnIgnoredOrder(query);
   const scans = asked.mayScan ? [scanPlan(asked)] : [];
-  const candidates = [...own, ...plansOnOlderWords(query), ...missing, ...counting, ...scans];
+  const candidates = (own as Plan[]).concat(plansOnOlderWords(query), missing, counting, scans);
   if (candidates.length === 0) throw refusalOf(query, all);
   const fits = ({ source }: Plan): boolean => signature === null || signature === signatureOfSource(source, scope);
-  const plans = candidates.filter(fits);
+  const plans = signature === null ? candidates : candidates.filter(fits);
   if (plans.length === 0) throw invalidArgument(NO_CURSOR);
   return {
     query,
