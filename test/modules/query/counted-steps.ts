@@ -1,5 +1,6 @@
 /** Watches and shortens the steps of queries in the databases of this process. */
 import { spyOn } from "bun:test";
+import { assert } from "../../../src/core/assert.ts";
 import { KeyBatch } from "../../../src/indexing/key-batch.ts";
 import { NodeIndexes } from "../../../src/modules/query/node.ts";
 import { ShardIndexes } from "../../../src/modules/query/shard/shard-indexes.ts";
@@ -7,10 +8,12 @@ import { Stretches } from "../../../src/shard/store/stretches.ts";
 
 /** Lets counts remember ranges of a few keys, so that a small bucket has many of them. */
 export function shortenStretches(stretchKeys: number): Disposable {
-  const { follow } = Stretches.prototype;
-  return spyOn(Stretches.prototype, "follow").mockImplementation(function (...given) {
-    this.options = { ...this.options, stretchKeys };
-    return follow.apply(this, given);
+  const { open } = Stretches.prototype;
+  assert(open !== undefined, "a spy on a method that is gone would do nothing");
+  return spyOn(Stretches.prototype, "open").mockImplementation(function (space) {
+    this.stretchKeys = stretchKeys;
+    this.options = { ...this.options, pieceKeys: 2 };
+    return open.call(this, space);
   });
 }
 
