@@ -200,3 +200,17 @@ test.each(["1e99999", "[5, 1e99999]"])("a sum refuses %s, for which an entry has
   rows.put("k", utf8(`{"t":1,"s":"a","n":${json}}`));
   expect(() => costOf([rows], {}, { function: "sum", field: "n", by: null })).toThrow("digits beyond");
 });
+
+test.each([
+  { where: { t: 1 }, keysOnly: true },
+  { where: { t: 1 }, orderBy: ["n"] },
+])("a transaction sees the expiry of its own write in the page of %j", async (query) => {
+  await using db = await open({ path: ":memory:", shards: 1 });
+  const expiresAt = new Date(4e12);
+  await db.bucket("0").indexes.create("covering", { fields: { t: "number", s: "string", n: "number" } });
+  const { entries } = await db.transaction(async (tx) => {
+    await tx.bucket("0").put("own", { t: 1, s: "a", n: 1 }, { expiresAt });
+    return await tx.bucket("0").find(query);
+  });
+  expect(entries).toMatchObject([{ key: "own", expiresAt }]);
+});
