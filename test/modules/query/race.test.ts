@@ -1,7 +1,9 @@
 /** A query finds its narrow index, whichever index is the oldest, and tells how many values it has read. */
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { connect, is } from "../../../src/client.ts";
+import { QuerySpans } from "../../../src/cluster/interactive/query-spans.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
+import { open } from "../../../src/embedded.ts";
 import { StepMatches } from "../../../src/modules/query/run/matches.ts";
 import { ShardIndexes } from "../../../src/modules/query/shard/shard-indexes.ts";
 import { serve } from "../../cli/import/served-database.ts";
@@ -142,4 +144,17 @@ test("REST and gRPC tell the examined values", async () => {
   expect(await post("v1/buckets/tickets/find", { where })).toMatchObject({ examined: 6 });
   const request = { bucket: "tickets", where: JSON.stringify(where) };
   expect(await post("envelopedb.v1.Database/Find", request)).toMatchObject({ examined: "6" });
+});
+
+test("a maximum in a transaction does not widen its span to the index of the order", async () => {
+  await using db = await open({ path: ":memory:", shards: 1 });
+  const bucket = db.bucket("0");
+  await bucket.indexes.create("at", { fields: { at: "number" } });
+  await bucket.putMany([
+    ["own/1", { at: 2 }],
+    ["other/1", { at: 1 }],
+  ]);
+  using spans = spyOn(QuerySpans.prototype, "add");
+  expect(await db.transaction((tx) => tx.bucket("0").find({ prefix: "own/" }).max("at"))).toBe(2);
+  expect(spans.mock.calls.map(([{ ranges }]) => ranges)).toEqual([[{ low: "own/", high: "own0" }]]);
 });

@@ -93,6 +93,7 @@ export interface QueryTerms {
   readonly hashFields?: HitFields | undefined;
   /** The longest reply that the client accepts. */
   readonly replyBytesMax?: number | undefined;
+  readonly isInTransaction?: boolean;
 }
 
 /** Throws INVALID_ARGUMENT, TOO_LARGE and NO_INDEX. */

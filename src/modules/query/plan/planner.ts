@@ -27,7 +27,8 @@ export interface PlannedQuery {
 /** Throws INVALID_ARGUMENT, TOO_LARGE and NO_INDEX. */
 export function planQuery(all: readonly IndexDefinition[], given: unknown, terms: QueryTerms): PlannedQuery {
   const asked = parseQuery(all, given, terms);
-  const query = inOrderOfExtreme(asked) ?? asked;
+  // The span of a total has all ranges of its plan, however early a minimum ends. A commit walks them.
+  const query = terms.isInTransaction ? asked : (inOrderOfExtreme(asked) ?? asked);
   const { covering, order, mayScan, signature, scope } = query;
   const own = plansWithFolded(covering, query);
   // An index that only gives the order soon fills a page if the search has many matches.

@@ -136,6 +136,7 @@ function answer(requester: Requester, bucket: BucketRef, options: unknown, quest
     total: question.total,
     hashFields,
     replyBytesMax,
+    isInTransaction: requester.within !== undefined,
   };
   let { begun } = question;
   const plan = (): PlannedQuery => planQuery(bucket.indexes, options, terms);
