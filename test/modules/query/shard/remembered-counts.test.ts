@@ -7,6 +7,7 @@ import { parseDefinition } from "../../../../src/indexing/definition.ts";
 import { EntryWriter } from "../../../../src/modules/query/shard/entry-writer.ts";
 import { VersionKind } from "../../../../src/record/version.ts";
 import { StretchWalk } from "../../../../src/shard/store/stretch-walk.ts";
+import { Stretches } from "../../../../src/shard/store/stretches.ts";
 import { VersionStore } from "../../../../src/shard/store/version-store.ts";
 import { serve } from "../../../cli/import/served-database.ts";
 import { scaled } from "../../../scale.ts";
@@ -63,6 +64,15 @@ test("a repeated count of a bucket visits no key, and counts only the JSON value
   await raw.put("a10", "no JSON");
   await raw.put("a1y", "{");
   expect(await counts()).toEqual([COUNT - 2, 555]);
+});
+
+test("one step of a count parses few of the long values that were written since the last count", async () => {
+  await using db = await filled();
+  await db.docs.find({}).count();
+  for (let i = 0; i < 12; i += 2) await db.docs.put(`a${i}`, "x".repeat(600_000));
+  using applied = spyOn(Stretches.prototype, "applyNotes");
+  expect(await db.docs.find({}).count()).toBe(COUNT);
+  expect(applied.mock.results.slice(0, 2).map(({ value }) => value)).toEqual([false, false]);
 });
 
 test("the count of a bucket follows every kind of write", async () => {
