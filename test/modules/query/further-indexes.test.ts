@@ -111,3 +111,18 @@ test("an index with a long array that the query does not use gives way to one wi
   expect(page.work).toBeLessThan(5 * best.work);
   expect(pageWith(shards, [withStatus, withTags], options).work).toBe(best.work);
 });
+
+test("the keys that a user may not read decide neither the winner nor the examined values", () => {
+  const indexes = INDEXES.filter(({ name }) => name === "tenant" || name === "status");
+  const outcomes = [0, 3000].map((foreignCount) => {
+    const rows = new MemoryRows(indexes);
+    for (let n = 0; n < foreignCount; n++) rows.put(`foreign${n}`, { tenant: 1, status: 2 });
+    for (let n = 0; n < 9; n++) rows.put(`own${n}`, { tenant: 1, status: n % 3 });
+    const { index, examined } = raced(
+      [rows],
+      planQuery(indexes, { where: { tenant: 1, status: 1 } }, { readable: ["own"] }),
+    );
+    return [index, examined];
+  });
+  expect(outcomes[1]).toEqual(outcomes[0]);
+});

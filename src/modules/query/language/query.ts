@@ -118,7 +118,14 @@ export function parseQuery(all: readonly IndexDefinition[], given: unknown, term
   const { after, until, signature, isBackward } = boundsOf(options, terms);
   const excluded = (given as Excluding)[EXCLUDED] ?? null;
   return {
-    scope: { prefixes, excluded, hashFields, isReverse: order.isReverse !== isBackward, isBackward },
+    scope: {
+      prefixes,
+      excluded,
+      hidesOthers: !terms.readable.includes(""),
+      hashFields,
+      isReverse: order.isReverse !== isBackward,
+      isBackward,
+    },
     after,
     until,
     wanted: terms.total ? wantedTotals(terms.total, named, options) : wantedPage(options, terms, after !== null),

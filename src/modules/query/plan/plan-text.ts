@@ -24,7 +24,7 @@ export function explanationOf({ query, plans, competitorsOf }: PlannedQuery): st
   return [
     planText("", first, query),
     ...racing.map((one) => planText("racing with it: ", one, query)),
-    ...(isNew ? [planText("until that index is ready: ", spare, query)] : []),
+    ...(isNew ? [planText("if that index is not ready: ", spare, query)] : []),
     ...replacementText(query, first),
   ].join("\n");
 }
@@ -98,8 +98,9 @@ function orderText(source: Source, scope: Scope): string {
 }
 
 function nullsText(source: Source): string | null {
-  if (source.kind !== "nullsLast") return null;
-  const field = fieldText(sortedFieldsOf(source)[source.at]!.field);
+  const isMerged = source.kind === "merge" && source.sorted[0]!.absent !== null;
+  if (source.kind !== "nullsLast" && !isMerged) return null;
+  const field = fieldText(sortedFieldsOf(source)[source.kind === "nullsLast" ? source.at : 0]!.field);
   return `values without ${field}, from ${scansForNulls(source) ? "a scan of the keys" : "the same index"}`;
 }
 

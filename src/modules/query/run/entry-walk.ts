@@ -175,11 +175,11 @@ export class EntryWalk {
   #visit(entry: Row): boolean {
     if (this.#state === "cut") return false;
     assert(this.#state === "gathering", "entries are visited only between two look-ups");
+    const keyOffset = keyStartOf(entry.bytes, entry.start, entry.end);
+    if (!isInScope(this.#scope, entry, keyOffset)) return this.#pass(1, this.#scope.hidesOthers ? 0 : ENTRY_WORK);
     const { marks } = this.#scan;
     const isLater = this.#termBytes > 0 && isLaterEntry(entry, this.#termBytes, takesHighest(this.#scope));
     if (isLater || (marks && lacksMarks(entry, marks))) return this.#pass(1 / UNREAD_PER_VISIT, 1 / UNREAD_PER_VISIT);
-    const keyOffset = keyStartOf(entry.bytes, entry.start, entry.end);
-    if (!isInScope(this.#scope, entry, keyOffset)) return this.#pass(1, 1);
     const isFirst = this.#meetsOnce || isOnlyEntry(entry);
     if (BATCH.count === 0 && this.#counts?.takeEntry(entry, isFirst)) return this.#pass(1 / UNREAD_PER_VISIT, 0);
     const document = this.#document;

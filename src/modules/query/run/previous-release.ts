@@ -99,7 +99,7 @@ export function newStep(given: object): QueryStep {
     aggregate: aggregate ?? { function: "count", by: grouping?.field ?? null },
   } as const;
   return {
-    scope: { prefixes, excluded, hashFields, isReverse, isBackward },
+    scope: { prefixes, excluded, hidesOthers: false, hashFields, isReverse, isBackward },
     scan: newScan(old),
     sink: limit === 0 ? totals : { kind: "page", limit, roomCount: limit, keysOnly },
     ...{ from, after, before, visitsMax, wasteMax: Number.POSITIVE_INFINITY, past },

@@ -127,9 +127,10 @@ export function scanPostings(
   const reached = walkStep(rows, { space: "entries", ranges, isReverse: false, from }, budget, (entry) => {
     const { bytes, start, end } = entry;
     budget.left += 1 - 1 / UNREAD_PER_VISIT;
-    if (++entryCount >= ENTRIES_PER_WASTE * wasteMax) budget.left = 0;
     const keyOffset = keyStartOf(bytes, start, end);
-    if (!isInScope(scope, entry, keyOffset) || (gives === "ranks" && frequencyAt(bytes, start) === 0)) return;
+    const isFound = isInScope(scope, entry, keyOffset);
+    if ((isFound || !scope.hidesOthers) && ++entryCount >= ENTRIES_PER_WASTE * wasteMax) budget.left = 0;
+    if (!isFound || (gives === "ranks" && frequencyAt(bytes, start) === 0)) return;
     if (!isLaterEntry(entry, termBytes, false)) matchCount += 1;
     willCopy(WRITER.add(entry, keyOffset, gives), PIECE_BYTES_MAX);
     if (WRITER.byteCount >= PIECE_BYTES_MAX) budget.left = 0;
