@@ -563,6 +563,11 @@ interface FindOptions<T, K = string> extends FilterOptions<T, K> {
     readonly after?: string | null | undefined;
     /** The `previous` of the next page. It is refused beside `after` and `offset`, in a loop, and by `delete`. */
     readonly before?: string | null | undefined;
+    /**
+     * The `cursor` of a page. The result ends with that position, and the default limit does not apply. The new `cursor`
+     * is null only if the page has reached the position. Null and "" set no end. It is refused beside `before`.
+     */
+    readonly until?: string | null | undefined;
     /** Lets the query run without a fitting index, so it may read all keys. */
     readonly scan?: boolean | undefined;
 }
@@ -601,6 +606,7 @@ interface Query<Found, Path = string, T = unknown> extends Promise<FoundPage<Fou
     /**
      * Yields the current page, and then each page that differs. It may skip states that last only briefly. The bucket
      * needs the setting `changes`. Leaving the loop or closing the database ends it, and `signal` does with CANCELLED.
+     * A page that cannot reach `until` ends it with TOO_LARGE.
      */
     live(options?: CallOptions): AsyncIterableIterator<FoundPage<Found>>;
     /** Tells how the page would be found, without reading it. The text is for people, and may change in any release. */

@@ -1907,6 +1907,7 @@ var init_known_options = __esm(() => {
     offset: either(NUMBER, NULL),
     after: CURSOR,
     before: CURSOR,
+    until: CURSOR,
     scan: FLAG
   };
   AGGREGATE = { ...CALL, by: TEXT };
@@ -9756,6 +9757,7 @@ async function deleteFound(target, given, terms, fetch) {
   if (options.after === "")
     options.after = null;
   options.before ||= undefined;
+  options.until ||= undefined;
   const isWindow = options.limit !== undefined || options.offset !== undefined;
   const mayMeetSpared = isWindow && options.includeMissing === undefined && orderedFields(options).length > 1;
   if (!mayMeetSpared)
@@ -9794,7 +9796,7 @@ async function deleteFound(target, given, terms, fetch) {
 }
 async function deleteIfMatching({ calls, database }, key, options) {
   const query = queryOfKey(key, options);
-  const isFound = async () => beginsWith2(await fetchFound(calls, STORED2, query), key);
+  const isFound = async () => beginsWith2(await fetchFound(calls, STORED2, query), key) && isBetweenCursors(calls, key, options);
   for (let attempt = 0;attempt < UNLOCKED_ATTEMPTS; attempt++) {
     const operation = { type: "metadata", key, versioned: true };
     const seen = await calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
@@ -9808,9 +9810,18 @@ async function deleteIfMatching({ calls, database }, key, options) {
     const bucket = stored;
     if (!await bucket.has(key))
       return false;
-    const isMatch = query.index === undefined ? beginsWith2(await bucket.find(query), key) : await isFound();
+    const isMatch = query.index === undefined && !options.until ? beginsWith2(await bucket.find(query), key) : await isFound();
     return isMatch && bucket.delete(key);
   });
+}
+async function isBetweenCursors(calls, key, options) {
+  if (!options.until)
+    return true;
+  const query = { ...options, prefix: key, limit: undefined, offset: undefined, keysOnly: true };
+  for await (const entries of loopPages((page) => fetchFound(calls, STORED2, page), query))
+    if (entries.some((entry) => equalBytes(keyOf(entry), key)))
+      return true;
+  return false;
 }
 function beginsWith2({ entries: [first] }, key) {
   return first !== undefined && equalBytes(keyOf(first), key);
@@ -9861,7 +9872,8 @@ var init_delete_found = __esm(() => {
     "limit",
     "offset",
     "after",
-    "before"
+    "before",
+    "until"
   ];
 });
 
@@ -10227,6 +10239,10 @@ var init_live_watch = __esm(() => {
 });
 
 // src/client/find/live-pages.ts
+function unreachedError({ entries }) {
+  const problem = `a live page must reach until, but it is full after ${entries.length} entries`;
+  return new TooLargeError(`${problem}; leave out limit, or divide the list into more pages`);
+}
 function isTemporary(cause, retriedMs) {
   if (!(cause instanceof EnvelopeError))
     return false;
@@ -10348,6 +10364,8 @@ var init_live_pages = __esm(() => {
         this.#isMarked = watch.isEnded;
         const beganMs = performance.now();
         const page = await fetchFound(this.#calls, STORED2, options);
+        if (options.until && page.cursor !== null)
+          throw unreachedError(page);
         this.#schedule(performance.now() - beganMs, refreshMsOf(page, this.#calls.caller.nodes.random));
         this.#retriedMs = 0;
         return page;
@@ -10531,7 +10549,7 @@ var init_totals = __esm(() => {
   init_known_options();
   init_result_json();
   init_query_json();
-  UNPAGED = { limit: undefined, offset: undefined, after: undefined, before: undefined };
+  UNPAGED = { limit: undefined, offset: undefined, after: undefined, before: undefined, until: undefined };
 });
 
 // src/client/find/queries.ts
@@ -10649,8 +10667,10 @@ var init_queries = __esm(() => {
         this.#calls.requirePresent();
       refuseStructured(this.#values.codecName);
       const options = checkConditions(checkOptions("find", this.#options));
-      const { after, before } = options;
-      return after === "" || before === "" ? { ...options, after: after || null, before: before || null } : options;
+      const { after, before, until } = options;
+      if (after !== "" && before !== "" && until !== "")
+        return options;
+      return { ...options, after: after || null, before: before || null, until: until || undefined };
     }
   };
 });
