@@ -156,7 +156,7 @@ test("a query of one step stays one step while other requests wait", async () =>
 longTest("the later steps of a query yield to waiting requests, and give the same result", async () => {
   await using db = await shop(6000);
   for (const where of [{ user: 1, isRare: false }, { user: is({ gte: 0 }) }, { isRare: false }]) {
-    const query = () => db.remote.find({ where, scan: true, limit: 10_000, keysOnly: true });
+    const query = () => db.remote.find({ where, scan: true, limit: 10_000 });
     for (const work of [query, () => query().countBy("user"), () => query().countBy("isRare")]) {
       setWaitingCheck(() => false);
       const calm = await counted(work);

@@ -149,7 +149,7 @@ test("the memory of remembered counts is shown, and ends with their index", asyn
   await until(async () => (await db.memory()) === 0);
 });
 
-test("a sorted page looks for strays only until it knows that there are none, and finds a later one", async () => {
+test("a sorted page looks for mistyped documents only until it knows that there are none, and finds a later one", async () => {
   await using db = await filled();
   const last = async () => (await db.docs.find({ orderBy: "n", reverse: true, limit: 1 })).entries[0].value;
   await last();
