@@ -157,7 +157,9 @@ longTest("random writes and the longest lists of words fit the smallest memtable
   const options = { path: directory.path, ...sizes, ...LONG_OPEN_TIMEOUTS };
   const values = new Map<string, object>();
   const check = async (bucket) => {
-    const entries = [...values.values()].reduce((sum, value) => sum + modelOf(value, 0).size, 8192);
+    // A value without a tenant has the one entry of a missing first field.
+    const countOf = (value) => (value.tenant === undefined ? 1 : modelOf(value, 0).size);
+    const entries = [...values.values()].reduce((sum, value) => sum + countOf(value), 8192);
     expect(await bucket.indexes.verify("i")).toMatchObject({ ok: true, entries });
     expect((await bucket.indexes.list())[0].fields[1]).toMatchObject({ weight: 3 });
     const { entries: hits } = await bucket.find({ where: { tenant: "a", $search: "w8191" }, orderBy: "$relevance" });
