@@ -9,7 +9,7 @@ import { Random } from "../../../src/core/random.ts";
 import { serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { movableTime } from "../../held-time.ts";
-import { longTest, scaled } from "../../scale.ts";
+import { atFullScale, longTest, scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
 import { KINDS, modelGroups, modelHits, modelTotal, parsed, textCondition, WIDE_QUERIES } from "./awkward-documents.ts";
 import { limitVisits, shortenStretches } from "./counted-steps.ts";
@@ -202,11 +202,9 @@ longTest.each([
   ["awkward", "single", true],
   ["awkward", "single", false],
   ["awkward", "spread", true],
-  ["awkward", "spread", false],
   ["mixed", "single", true],
-  ["mixed", "spread", true],
-  ["uniform", "single", true],
   ["uniform", "spread", true],
+  ...atFullScale(["awkward", "spread", false], ["mixed", "spread", true], ["uniform", "single", true]),
 ])("queries of %s documents in a %s bucket equal the model (indexes: %p)", (kind, placement, hasIndexes) =>
   compareAll(kind, placement, hasIndexes, 300, scaled(hasIndexes ? 40 : 15)),
 );
