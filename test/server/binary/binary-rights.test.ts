@@ -78,6 +78,7 @@ test("a scan needs a right to its prefix, and a session or a snapshot any right"
     countFoundIn: ["any cities *"],
     countFoundByIn: ["any cities *"],
     aggregateIn: ["any cities *"],
+    totalsIn: ["any cities *"],
     checkQueues: ["any queues *"],
     addJobs: ["write queues *"],
     findJob: ["read queues *"],

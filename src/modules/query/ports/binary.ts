@@ -4,9 +4,16 @@ import { utf8 } from "../../../core/bytes/bytes.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { runCatching, type Waiting } from "../../../core/waiting.ts";
 import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
-import { FIND_REQUESTS, type FindRequest, isOutdatedQuery, unpackVector } from "../../../wire/find-request-format.ts";
+import { jsonOfValue } from "../../../indexing/value-format.ts";
+import {
+  AGGREGATE_FUNCTIONS,
+  FIND_REQUESTS,
+  type FindRequest,
+  isOutdatedQuery,
+  unpackVector,
+} from "../../../wire/find-request-format.ts";
 import type { AskedAggregate, AskedTotal } from "../language/query.ts";
-import { sentOptions } from "../language/sent-options.ts";
+import { parseObject, sentOptions } from "../language/sent-options.ts";
 import type { Answered } from "../run/race.ts";
 import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } from "./indexes.ts";
 import { nearest } from "./nearest.ts";
@@ -94,6 +101,22 @@ export function* findRequest(requester: Requester, request: FindRequest, options
     case "aggregateIn": {
       const total = totalAskedBy(request);
       return totalReply(total, yield* totalOf(requester, total, options, (request as SentQuery).begun));
+    }
+    case "totals":
+    case "totalsIn": {
+      const parts = [];
+      let index = null;
+      for (const [name, part] of Object.entries(parseObject(request.parts, "the parts"))) {
+        const [added] = AGGREGATE_FUNCTIONS.filter((one) => one in part);
+        const by = typeof part.by === "string" ? part.by : null;
+        const total: AskedTotal = added ? { function: added, field: part[added], by } : { function: "count", by };
+        const answered = yield* totalOf(requester, total, options);
+        const groups = answered.page.totals?.results() ?? [["", String(answered.page.matchCount)]];
+        const values = by === null ? null : groups.map(([value]) => jsonOfValue(value));
+        parts.push({ name, values, results: groups.map(([, result]) => result) });
+        index = answered.index;
+      }
+      return { type: "totaled", parts, index };
     }
     case "explain":
       return { type: "document", json: utf8(JSON.stringify(yield* explain(requester, options))) };
