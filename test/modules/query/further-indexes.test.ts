@@ -63,13 +63,14 @@ function pageWith(shards, indexes, options) {
 
 const seed = newSeed();
 
-test.each([1, 3])(
-  `in %d shards, up to four indexes read little more than the best of them (seed ${seed})`,
-  (shardCount) => {
+// biome-ignore format: a table
+test.each([[1, 4], [3, 4], [1, 40], [3, 40]])(
+  `in %d shards with up to %d tags, four indexes read little more than the best of them (seed ${seed})`,
+  (shardCount, tagsMax) => {
     const random = new Random(seed);
-    const shards = listings(random, shardCount);
+    const shards = listings(random, shardCount, tagsMax);
     let savedCount = 0;
-    for (let left = scaled(600); left > 0; left--) {
+    for (let left = scaled(200); left > 0; left--) {
       const options = anyQuery(random);
       const indexes = [...new Set(Array.from({ length: 4 }, () => random.pick(INDEXES)))];
       const pages = indexes.flatMap((index) => pageWith(shards, [index], options) ?? []);
@@ -110,6 +111,18 @@ test("an index with a long array that the query does not use gives way to one wi
   expect([page.keys, page.index]).toEqual([best.keys, "tenant status"]);
   expect(page.work).toBeLessThan(5 * best.work);
   expect(pageWith(shards, [withStatus, withTags], options).work).toBe(best.work);
+});
+
+test.each([0, 100])("a few documents with long arrays, after %d without, cost no whole step", (plainCount) => {
+  const [withTags, withStatus] = [INDEXES[1], INDEXES[3]];
+  const rows = new MemoryRows([withTags, withStatus]);
+  for (let n = 0; n < plainCount + 40; n++) {
+    const tags = n < plainCount ? 0 : Array.from({ length: 40 }, (_, at) => 1 + at);
+    rows.put(`k${n}`, { tenant: 1, tags, status: 1, price: n });
+  }
+  const options = { where: { tenant: 1 }, orderBy: "price", limit: 20 };
+  const best = pageWith([rows], [withStatus], options);
+  expect(pageWith([rows], [withTags, withStatus], options).work).toBeLessThanOrEqual(5 * best.work + 500);
 });
 
 test("the keys that a user may not read decide neither the winner nor the examined values", () => {

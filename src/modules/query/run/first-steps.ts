@@ -47,7 +47,7 @@ export function firstSteps(
   const mayBePage = local.shards.length === 1 && wanted.kind === "page" && wanted.offset === 0 && isOpenEnded;
   if (!mayBePage || (scan.kind !== "keys" && scan.kind !== "ranges") || scan.sorted !== null)
     return pageOf(firstRounds(planned, local));
-  const hasCompetitors = planned.competitorsOf(plans[0]!).some(({ standsBy }) => !standsBy);
+  const hasCompetitors = planned.competitorsOf(plans[0]!).length > 0;
   const nulls = source.kind === "nullsLast" ? nullEntries(source) : undefined;
   // Checking the syntax is a quarter of a loop over all values.
   const isUnchecked =

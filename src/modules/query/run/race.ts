@@ -115,7 +115,9 @@ function* heat(plans: readonly Plan[], query: Query, shards: readonly number[], 
     runner.next ??= runner.rounds.next([]);
     if (!runner.next.done) {
       const steps = runner.next.value;
-      const allowed = other === undefined ? ANY_WASTE : leadOver(other.wastedCount) - runner.wastedCount;
+      // Repeats may begin in any step. So a plan at most doubles its waste while the others stand by.
+      const alone = Math.max(firstWasteMax(runners.length > 1), runner.wastedCount);
+      const allowed = other === undefined ? alone : leadOver(other.wastedCount) - runner.wastedCount;
       const { runCount, listedBytes } = spent;
       const reply = yield { plan, steps, wasteMax: Math.ceil(allowed / steps.length), runCount, listedBytes };
       const failure = reply instanceof EnvelopeError ? reply : take(runner, reply, spent);
