@@ -29,7 +29,7 @@ export function jsonSet(set: Set<string>): Set<string> {
 export function jsonCounts<Group>(counts: Map<Group, number>): Map<Group, number> {
   return withToJson(counts, () => {
     const sums = new Map<string, number>();
-    for (const [group, count] of counts) sums.set(String(group), (sums.get(String(group)) ?? 0) + count);
+    for (const [group, count] of counts) sums.set(nameOf(group), (sums.get(nameOf(group)) ?? 0) + count);
     return Object.fromEntries(sums);
   });
 }
@@ -39,12 +39,16 @@ export function jsonGroups<Group, Result>(results: Map<Group, Result>): Map<Grou
   return withToJson(results, () => {
     const fields = new Map<string, unknown>();
     for (const [group, result] of results) {
-      let name = String(group);
+      let name = nameOf(group);
       while (fields.has(name)) name = JSON.stringify(name);
       fields.set(name, textIfBigint(result));
     }
     return Object.fromEntries(fields);
   });
+}
+
+function nameOf(group: unknown): string {
+  return group instanceof Date ? group.toJSON() : String(group);
 }
 
 function withToJson<Result extends object>(result: Result, value: (this: Result) => unknown): Result {

@@ -144,7 +144,44 @@ ${["sum", "min", "max", "average"]
     // @ts-expect-error the type has no such field
     tx.bucket(c).find({}).sum("nope");
   });
+  const parts = await q.totals({
+    all: { count: true },
+    kinds: { count: true, by: "kind", top: 3 },
+    sizes: { average: "pop", by: { field: "pop", ranges: [10, 50] } },
+    eras: { max: "name", by: { field: "at", ranges: [new Date()] } },
+    days: { sum: "lines.n", by: { field: "at", unit: "day", timeZone: "Europe/Vienna" } },
+    5: { min: "at" },
+    maybe: Math.random() < 0.5 ? { sum: "pop" } : undefined,
+  });
+  typeOf(parts).is<{
+    all: number;
+    kinds: Map<Kind, number>;
+    sizes: Map<number, number | null>;
+    eras: Map<number | Date, string | null>;
+    days: Map<string, number>;
+    5: string | null;
+    maybe: number | undefined;
+  }>();
+  typeOf(await q.count({ by: "kind", top: 1 })).is<Map<Kind, number>>();
+  typeOf(await q.countBy({ field: "pop", ranges: [1] }, { top: 1 })).is<Map<number, number>>();
+  typeOf(await q.sum("pop", { by: { field: "at", unit: "week" }, top: 1 })).is<Map<string, number>>();
+${[
+  'sum: "nope"',
+  'sum: "name"',
+  'count: true, by: "nope"',
+  'count: true, sum: "pop"',
+  "count: true, top: 1",
+  'by: "kind"',
+]
+  .concat('count: true, by: "kind", tops: 1', 'min: "pop", by: { field: "at", unit: "days" }')
+  .concat('min: "pop", by: { field: "nope", ranges: [1] }', 'min: "pop", by: { field: "at", unit: "day", ranges: [1] }')
+  .map((part) => `  // @ts-expect-error this is no part\n  q.totals({ one: { ${part} } });`)
+  .join("\n")}
+  const dated = (null as unknown as Bucket<{ at: Date; id: bigint; n: number }>).find({});
+  typeOf([await dated.min("at"), await dated.sum("id"), await dated.sum("n")] as const).is<readonly [Date | null, number | bigint, number]>();
+  typeOf(await dated.totals({ a: { max: "at", by: "at" }, b: { sum: "id" } })).is<{ a: Map<string, Date | null>; b: number | bigint }>();
   const untyped = db.bucket("u").find({});
+  typeOf(await untyped.totals({ a: { sum: "x", by: "y" } })).is<{ a: Map<string | number | bigint | boolean, number> }>();
   typeOf(await untyped.sum("x")).is<number>();
   typeOf(await untyped.min("x")).is<string | number | bigint | boolean | null>();
   // These are the forms of 0.10.0.
