@@ -31,6 +31,8 @@ export interface TakeOptions {
   readonly owner?: string;
   /** The caller can do without the moment, so it does not get one beyond `snapshotsMax`. */
   readonly isOptional?: boolean;
+  /** `snapshotsMax` and `snapshotAgeMs` neither apply to the moment nor count it. It needs the feature `querySteps`. */
+  readonly isOfQuery?: boolean;
 }
 
 /** The end of a millisecond of this node's wall clock, or a version. */

@@ -7,6 +7,7 @@ import { decodeIndexAnswer } from "../../bridge/index-read-format.ts";
 import { Feature } from "../../cluster/api/features.ts";
 import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { ShardGroup } from "../../cluster/group/shard-group.ts";
+import { QuerySnapshots } from "../../cluster/moments/query-snapshots.ts";
 import type { NodeModule } from "../../cluster/node-module.ts";
 import type { Dispatcher, RoutingParts } from "../../cluster/routing/dispatcher.ts";
 import { expiryBy } from "../../cluster/routing/own-times.ts";
@@ -21,6 +22,7 @@ import {
   type IndexDefinition,
 } from "../../indexing/definition.ts";
 import { type IndexAnswer, type IndexQuery, isUnready } from "../../indexing/index-reads.ts";
+import type { ShardMoment } from "../../indexing/query-types.ts";
 import { encodeStep, indexesKey } from "../../indexing/upkeep-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { type ErrorResult, isError, orThrow, type Result } from "../../record/result.ts";
@@ -52,6 +54,9 @@ export const QUERIES: NodeModule = { start: ({ node, dispatcher }) => new NodeIn
 export class NodeIndexes implements Subsystem {
   /** The visits of keys in one step of a query or a build: about two milliseconds. The simulator lowers it. */
   visitsMax = 2048;
+  readonly snapshots: QuerySnapshots;
+  /** Statistics: the queries that have lost their moment, and begun again. */
+  restartCount = 0;
   readonly #node: RoutingParts;
   readonly #dispatcher: Dispatcher;
   /** The shards in which a step is under way. */
@@ -62,6 +67,7 @@ export class NodeIndexes implements Subsystem {
   constructor(node: RoutingParts, dispatcher: Dispatcher) {
     this.#node = node;
     this.#dispatcher = dispatcher;
+    this.snapshots = new QuerySnapshots(node.time);
     for (const { group } of node.lanes) this.addShard(group);
   }
 
@@ -71,7 +77,13 @@ export class NodeIndexes implements Subsystem {
 
   figures(): Readonly<Record<string, number>> {
     const unfinished = this.#node.lanes.reduce((sum, { group }) => sum + group.indexes.unfinished.size, 0);
-    return { index_builds_unfinished: unfinished, index_build_steps: this.#stepCount, index_reads: this.#readCount };
+    return {
+      index_builds_unfinished: unfinished,
+      index_build_steps: this.#stepCount,
+      index_reads: this.#readCount,
+      query_restarts: this.restartCount,
+      query_snapshots: this.snapshots.takenCount,
+    };
   }
 
   /**
@@ -150,6 +162,17 @@ export class NodeIndexes implements Subsystem {
       waiter,
       tag: 0,
     });
+  }
+
+  /** Ends a hold in the background. If that fails, its lease ends it. */
+  release({ id }: BucketRef, shard: number, moment: ShardMoment): void {
+    const read = { type: "index", bucket: id, query: { kind: "release", moment } } as const;
+    this.#dispatcher.submitOwn(shard, { kind: "read", read }, () => undefined);
+  }
+
+  /** Whether this node knows of a two-phase commit that is writing to the bucket. */
+  isLocked({ id }: BucketRef): boolean {
+    return this.#node.lanes.some(({ group: { locks } }) => locks.any && locks.writersOf(id).length > 0);
   }
 
   /** Converts the expiries of a page to this node's clock. */

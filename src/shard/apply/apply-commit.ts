@@ -33,8 +33,10 @@ import {
   lockAnswerResult,
   type LockPlaces,
   lockPlaces,
+  readLockHead,
   sequenceOf,
   streamPrefix,
+  WaitPolicy,
   Wanted,
 } from "../../record/system/commit-format.ts";
 import { type EncodedList, writePlaces } from "../../record/system/commit-lists-format.ts";
@@ -100,16 +102,19 @@ function applyLockPart(context: CommandContext): Result | null {
 }
 
 /** The locks in this shard of the attempt that the command names. Only a leader needs them. */
-export function locksOfAttempt({ command, store, wantsResults }: CommandContext): readonly Lock[] {
-  const locks: Lock[] = [];
-  if (!wantsResults || !isCommitKey(command.key())) return locks;
+export function locksOfAttempt(context: CommandContext): readonly Lock[] {
+  return Array.from(lockRecords(context), (record) => decodeLock(slabCopy(record)));
+}
+
+/** Each is valid until the next one. */
+function* lockRecords({ command, store, wantsResults }: CommandContext): Generator<Uint8Array> {
+  if (!wantsResults || !isCommitKey(command.key())) return;
   const range = keyRange(SYSTEM_BUCKET, streamPrefix(command.key()), null, null);
   using records = new ShardIterator(store, range, { stamp: MAX_STAMP, nowMs: 0 }, () => undefined);
   for (records.first(); records.valid; records.next()) {
-    const record = slabCopy(records.value);
-    if (isLock(record) && sequenceOf(record) === sequenceOf(command.value())) locks.push(decodeLock(record));
+    const record = records.value;
+    if (isLock(record) && sequenceOf(record) === sequenceOf(command.value())) yield record;
   }
-  return locks;
 }
 
 function applyStagePart(context: CommandContext): Result | null {
@@ -225,6 +230,8 @@ function writePart(
     }
   }
   context.setSystem(recordKey, record);
+  if (lock.waitPolicy === WaitPolicy.first || lock.waitPolicy === WaitPolicy.following)
+    context.store.moments.isBetweenParts = lockRecords(context).some((other) => readLockHead(other).part !== lock.part);
   return true;
 }
 

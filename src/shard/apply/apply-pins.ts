@@ -39,8 +39,8 @@ export function applyPinMoment(context: CommandContext): Result | null {
   store.writeOpen();
   pins.removeExpired(nowMs, stampMilliseconds(tree.flushed.stampHigh, tree.flushed.stampLow));
   const admitted = pins.hasRoomFor(holders.length) ? holders : holders.filter(isExempt);
-  for (const { holder, keepsLater, leaseMs } of admitted)
-    keep(context, pins.leased({ stamp, holder, keepsLater }, nowMs, leaseMs));
+  for (const { holder, keepsLater, leaseMs, isOfQuery } of admitted)
+    keep(context, pins.leased({ stamp, holder, keepsLater, isOfQuery }, nowMs, leaseMs));
   return integerResult(holders.length - admitted.length);
 }
 

@@ -8,7 +8,9 @@ import type { VersionStore } from "./version-store.ts";
 export function keepingRule(store: VersionStore, atMs: number, fences: ReadonlySet<number>): FrozenRule {
   const { pins, receipts, tree } = store;
   pins.removeExpired(stampMs(store.lastStamp), stampMilliseconds(tree.flushed.stampHigh, tree.flushed.stampLow));
-  return ruleOf(store, atMs, fences, pins, receipts.keptStamps());
+  const rule = ruleOf(store, atMs, fences, pins, receipts.keptStamps());
+  store.moments.noteDropped(rule.expireBeforeMs);
+  return rule;
 }
 
 /** The rule that jobs will have once the tables have reached this time. It serves estimates only. */
@@ -29,6 +31,7 @@ function ruleOf(
   ofReceipts: readonly Stamp[],
 ): FrozenRule {
   const { readPoints, settings } = store;
+  store.moments.endExpired();
   const local = readPoints.keptStamps();
   const { from } = pins;
   const stamps = [...pins.stamps, ...ofReceipts];

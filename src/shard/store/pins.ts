@@ -66,7 +66,11 @@ export class Pins {
 
   /** Whether a new moment with so many holders is within the limits. Durable and assured pins are exempt. */
   hasRoomFor(holderCount: number): boolean {
-    return this.#moments.size < this.#limits.snapshotsMax && this.#pinCount + holderCount <= PINS_MAX;
+    const { snapshotsMax } = this.#limits;
+    const isCounted = ({ byHolder }: PinnedMoment): boolean => byHolder.values().some(({ isOfQuery }) => !isOfQuery);
+    const isFull =
+      this.#moments.size >= snapshotsMax && [...this.#moments.values()].filter(isCounted).length >= snapshotsMax;
+    return !isFull && this.#pinCount + holderCount <= PINS_MAX;
   }
 
   /** Whether the moment can be read. */
@@ -96,7 +100,9 @@ export class Pins {
   leased(pin: Omit<Pin, "untilMs">, nowMs: number, leaseMs: number): Pin {
     const { snapshotAgeMs } = this.#limits;
     const lastMs =
-      isDurable(pin) || snapshotAgeMs === 0 ? Number.POSITIVE_INFINITY : stampMs(pin.stamp) + snapshotAgeMs;
+      isDurable(pin) || pin.isOfQuery || snapshotAgeMs === 0
+        ? Number.POSITIVE_INFINITY
+        : stampMs(pin.stamp) + snapshotAgeMs;
     return { ...pin, untilMs: Math.min(nowMs + Math.min(leaseMs, LEASE_MS_MAX), lastMs) };
   }
 

@@ -8,8 +8,8 @@
  * for the job has expired for the read point, whose time is later.
  *
  * Read points are limited in number and age. One that is too old protects nothing any more, and reads through it are
- * refused. They are in memory only, so a restart ends them. The states of deferred reads (reads/read-requests.ts) have
- * neither limit, because they end with their reads. Shard thread.
+ * refused. They are in memory only, so a restart ends them. The states of deferred reads (reads/read-requests.ts) and
+ * of queries (query-moments.ts) have neither limit, because they end with their reads. Shard thread.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { isAbove, laterStamp, type Stamp, stampMs, stampNumber, stampOfNumber } from "../../core/stamp.ts";
@@ -47,6 +47,7 @@ interface Taken {
 export interface ReadState {
   /** The stamp as of which the key and its pages are read; null if the state is lost. */
   stampFor(bucket: number, key: Uint8Array): Stamp | null;
+  isKept(): boolean;
   release(): void;
 }
 
@@ -114,6 +115,7 @@ export class ReadPoints {
     if (!isSame) this.#changed();
     return {
       stampFor: (of, key) => (this.#states.has(state) ? state.late.stampFor(of, key) : null),
+      isKept: () => this.#states.has(state),
       release: () => this.#releaseState(state, bucket),
     };
   }

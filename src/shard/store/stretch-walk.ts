@@ -11,7 +11,9 @@
  */
 import { assert } from "../../core/assert.ts";
 import { byteString, compareWithString } from "../../core/bytes/bytes.ts";
+import { isAbove, type Stamp } from "../../core/stamp.ts";
 import type { Bounds } from "./range-list.ts";
+import type { ReadPoint } from "./read-points.ts";
 import {
   type CountedRange,
   type CountedSpace,
@@ -48,6 +50,8 @@ export class StretchWalk {
   readonly #space: Space;
   readonly #high: string;
   readonly #nowMs: number;
+  /** The reader sees no version above it. */
+  readonly #stamp: Stamp;
   readonly #counter: Counter;
   /** The stretches that were taken; null if no check needs them. */
   readonly #taken: CountedRange[] | null;
@@ -69,12 +73,13 @@ export class StretchWalk {
   /** The keys of that group so far, or those of the taken stretches. */
   #groupCount = 0;
 
-  constructor(all: Stretches, space: CountedSpace, range: Bounds, nowMs: number, counter: Counter) {
+  constructor(all: Stretches, space: CountedSpace, range: Bounds, { stamp, nowMs }: ReadPoint, counter: Counter) {
     assert(range.high !== "", "a counted range has an end");
     this.#all = all;
     this.#space = all.open(space);
     this.#high = range.high;
     this.#nowMs = nowMs;
+    this.#stamp = stamp;
     this.#counter = counter;
     this.#taken = all.options.onUsed === undefined ? null : [];
     this.#at = this.#space.stretches.firstEndingAfter(range.low);
@@ -144,7 +149,7 @@ export class StretchWalk {
     let count = 0;
     let next = stretches.get(this.#at);
     for (; this.#at < endAt && next!.low === low; next = stretches.get(++this.#at)) {
-      if (!holdsAt(next!, this.#nowMs) || !this.#counter.take(next!)) break;
+      if (!holdsAt(next!, this.#nowMs) || isAbove(next!.stamp, this.#stamp) || !this.#counter.take(next!)) break;
       this.#taken?.push(next!);
       low = next!.high;
       count += next!.count;
@@ -222,6 +227,7 @@ export class StretchWalk {
       low: before?.low ?? this.#low!,
       high,
       count: (before?.count ?? 0) + this.#count,
+      stamp: all.lastStamp,
       sinceMs: this.#nowMs,
       untilMs: Math.min(before?.untilMs ?? Infinity, this.#untilMs),
       writesLeft: all.options.writesMax,

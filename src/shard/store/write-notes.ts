@@ -8,7 +8,7 @@ import type { NewVersion } from "../../engine/memtable/new-version.ts";
 import { VersionKind } from "../../record/version.ts";
 
 /** The numbers of a note. OLD is the expiry of the old version, or one of the marks below. */
-const [KEY_END, OLD, FLUSH, NUMBER_COUNT] = [0, 1, 2, 3];
+const [KEY_END, OLD, FLUSH, HASH, NUMBER_COUNT] = [0, 1, 2, 3, 4];
 const [DELETED, IN_TABLES] = [-1, -2];
 /** The numbers of a note, and its share of the keys that were taken. */
 const NOTE_BYTES = 64;
@@ -21,6 +21,8 @@ export interface Note {
   readonly old: Visibility | null;
   /** The sequence number of the last flush before the write. */
   readonly flush: number;
+  /** The key may have been written again. */
+  readonly isRepeated: boolean;
 }
 
 export class WriteNotes {
@@ -28,8 +30,11 @@ export class WriteNotes {
   #keysEnd = 0;
   readonly #numbers: number[] = [];
   #takenCount = 0;
+  #hashedCount = 0;
   /** For each key that was taken, the number of notes at that time. Its notes below that number are outdated. */
   readonly #taken = new Map<string, number>();
+  /** For each hash of a key, its last note among the first `#hashedCount`. */
+  readonly #lastOfHash = new Map<number, number>();
 
   /** It includes the notes that were taken. */
   get count(): number {
@@ -40,7 +45,7 @@ export class WriteNotes {
     return this.#keys.length + this.count * NOTE_BYTES;
   }
 
-  add({ keyBytes, keyStart, keyEnd }: NewVersion, old: Visibility | null, flush: number): void {
+  add({ keyBytes, keyStart, keyEnd, keyHash }: NewVersion, old: Visibility | null, flush: number): void {
     const end = this.#keysEnd + keyEnd - keyStart;
     if (end > this.#keys.length) this.#keys = copyWithRoom(this.#keys, 2 * end);
     copyBytes(keyBytes, keyStart, keyEnd, this.#keys, this.#keysEnd);
@@ -49,11 +54,14 @@ export class WriteNotes {
       end,
       old === null ? IN_TABLES : old.kind === VersionKind.tombstone ? DELETED : old.expiryMs,
       flush,
+      keyHash | 0,
     );
   }
 
   /** The oldest note of a key that was written since it was last taken; null at the end. */
   take(): Note | null {
+    for (; this.#hashedCount < this.count; this.#hashedCount++)
+      this.#lastOfHash.set(this.#numbers[this.#hashedCount * NUMBER_COUNT + HASH]!, this.#hashedCount);
     while (this.#takenCount < this.count) {
       const at = this.#takenCount++;
       const key = this.#keys.subarray(this.#keyStart(at), this.#keyStart(at + 1));
@@ -66,6 +74,7 @@ export class WriteNotes {
         key,
         old: expiryMs === IN_TABLES ? null : { kind, expiryMs },
         flush: this.#numbers[at * NUMBER_COUNT + FLUSH]!,
+        isRepeated: this.#lastOfHash.get(this.#numbers[at * NUMBER_COUNT + HASH]!) !== at,
       };
     }
     return null;

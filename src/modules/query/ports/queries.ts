@@ -4,7 +4,7 @@ import { type BucketRef, layoutOf } from "../../../cluster/api/request.ts";
 import { caught, EnvelopeError } from "../../../core/errors.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { awaited, catching, runCatching, type Waiting } from "../../../core/waiting.ts";
-import { isUnready, type Progress } from "../../../indexing/index-reads.ts";
+import { isUnready, type Progress, type StepQuery } from "../../../indexing/index-reads.ts";
 import { jsonOfValue } from "../../../indexing/value-format.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { Task } from "../../../server/admin/actor.ts";
@@ -15,9 +15,18 @@ import { sentOptions } from "../language/sent-options.ts";
 import { explanationOf } from "../plan/plan-text.ts";
 import { type PlannedQuery, planQuery } from "../plan/planner.ts";
 import { type Answered, fingerprintOf, type Reply, type Round, race } from "../run/race.ts";
+import { atOneMoment, type Reading } from "./one-moment.ts";
 import { type Begun, relayPage, type SentQuery } from "./relayed-page.ts";
 import { withTypedAdvice } from "./samples.ts";
-import { lookUp, performing, type Requester, readShards, unreadyError, withDefinitions } from "./shard-reads.ts";
+import {
+  lookUp,
+  performing,
+  type Requester,
+  readShards,
+  type ShardQuery,
+  unreadyError,
+  withDefinitions,
+} from "./shard-reads.ts";
 
 export type { SentQuery };
 
@@ -142,10 +151,12 @@ function answer(requester: Requester, bucket: BucketRef, options: unknown, quest
   const plan = (): PlannedQuery => planQuery(bucket.indexes, options, terms);
   const answering = withDefinitions(requester, bucket, plan, (planned) => {
     const fits = begun?.bucketId === bucket.id && begun.layout === layoutOf(bucket);
-    const rounds = fits && begun!.fingerprint === fingerprintOf(planned) ? begun!.rounds : [];
+    const first = begun && { ...begun, fits: fits && begun.fingerprint === fingerprintOf(planned) };
     // A repeated run has to see the present.
     begun = undefined;
-    return runRace(requester, bucket, planned, rounds);
+    return atOneMoment(requester, bucket, first, (reading, rounds) =>
+      runRace(requester, bucket, planned, reading, rounds),
+    );
   });
   return withTypedAdvice(requester, bucket, answering);
 }
@@ -155,6 +166,7 @@ function* runRace(
   requester: Requester,
   bucket: BucketRef,
   planned: PlannedQuery,
+  reading: Reading,
   answered: Progress["rounds"],
 ): Waiting<Answered | EnvelopeError> {
   const { within } = requester;
@@ -162,22 +174,32 @@ function* runRace(
   const running = race(planned, within === undefined ? shardsOf(bucket) : [...shardsOf(bucket), OWN_WRITES]);
   let next = running.next([]);
   for (let at = 0; !next.done; at++)
-    next = running.next(answered[at] ?? (yield* catching(readRound(requester, bucket, query, next.value))));
+    next = running.next(answered[at] ?? (yield* catching(readRound(requester, bucket, query, reading, next.value))));
   const outcome = next.value;
   if (isUnready(outcome)) return unreadyError(outcome.definition, outcome);
   for (const covered of outcome.page.covered) within?.cover(query, covered);
   return outcome;
 }
 
-function* readRound(requester: Requester, bucket: BucketRef, query: Query, round: Round): Waiting<Reply> {
+function* readRound(
+  requester: Requester,
+  bucket: BucketRef,
+  query: Query,
+  reading: Reading,
+  round: Round,
+): Waiting<Reply> {
   const { within } = requester;
   const { plan, steps, wasteMax, runCount, listedBytes } = round;
   const past = within?.pastOf(query);
   const stored = within === undefined ? steps : steps.filter(({ shard }) => shard !== OWN_WRITES);
-  const queries = stored.map(({ shard, step }) => ({
-    shard,
-    query: (visitsMax: number) => ({ kind: "step", step: { ...step, visitsMax, wasteMax, past } }) as const,
-  }));
+  if (reading.prepare !== undefined) yield* reading.prepare(steps.length);
+  const queries = stored.map(
+    ({ shard, step }): ShardQuery<StepQuery> => ({
+      shard,
+      query: (visitsMax) => reading.at({ ...step, visitsMax, wasteMax, past }, shard),
+      took: (answer) => reading.took?.(shard, answer),
+    }),
+  );
   const pageBytes = (query.wanted.kind === "page" && query.wanted.wholeBytesMax) || PAGE_BYTES_MAX;
   const answers = yield* readShards(requester, bucket, queries, runCount * pageBytes, listedBytes);
   if (within === undefined) return answers;

@@ -65,7 +65,13 @@ function answer(
 ): void {
   const { bucketName: bucket } = client;
   const account = client.account.openRequest();
-  const requester = { actor: new LoginActor(client, bucket), bucket, account, isAbandoned: () => client.isGone };
+  const requester = {
+    actor: new LoginActor(client, bucket),
+    bucket,
+    account,
+    isAbandoned: () => client.isGone,
+    spansMoments: true,
+  };
   const ref = client.coordinator.buckets.ref(bucket);
   const call: Call = {
     requester,

@@ -37,6 +37,8 @@ export interface Requester {
   readonly isOverHttp?: boolean;
   /** Set for a query of a transaction. */
   readonly within?: Within;
+  /** The steps of a query may read different moments. */
+  readonly spansMoments?: boolean;
   /** Set if the query must see the unanswered writes in the log. */
   readonly awaitsWrites?: true;
   /** The longest reply that the client accepts. Default: any. */
@@ -60,9 +62,11 @@ export interface Within {
   cover(query: Query, covered: Covered): void;
 }
 
-export interface ShardQuery<Asked> {
+export interface ShardQuery<Asked extends IndexQuery> {
   readonly shard: number;
   readonly query: (visitsMax: number) => Asked;
+  /** Gets the answer, also if another read fails. */
+  readonly took?: (answer: IndexAnswer<Asked, Found>) => void;
 }
 
 /** Runs `work` if the actor has the right. */
@@ -155,9 +159,17 @@ export function* readShards<Asked extends IndexQuery>(
   // The pages that earlier steps have brought are merged into one by now.
   account.keep(Math.min(0, keptBytes + PINNED_FACTOR * pageBytes - account.keptBytes));
   const answers = yield* runAll(
-    queries.map(({ shard, query }) =>
-      indexes.read(bucket, shard, query(pagedKeys(pace, indexes.visitsMax)), account, awaitsWrites),
-    ),
+    queries.map(function* ({ shard, query, took }) {
+      const answer = yield* indexes.read(
+        bucket,
+        shard,
+        query(pagedKeys(pace, indexes.visitsMax)),
+        account,
+        awaitsWrites,
+      );
+      took?.(answer);
+      return answer;
+    }),
   );
   if (bucket.seed !== seed) throw CREATED_ANEW;
   return answers;

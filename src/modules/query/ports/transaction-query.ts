@@ -82,7 +82,7 @@ class TransactionQuery implements Within {
       const walked = part ? { head, entries: keys.flatMap((key) => this.#entriesOf(part, key)) } : { keys };
       return new WrittenRows(walked, this.#read);
     });
-    // With `past`, no entry stands for its document. These entries lack its expiry.
+    // With hidden keys, no entry stands for its document. These entries lack its expiry.
     const past = this.#past;
     return keptAnswer(queryStep(rows, { ...step, visitsMax: this.#indexes.visitsMax, past }, index));
   }

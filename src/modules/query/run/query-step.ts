@@ -105,7 +105,7 @@ export function startOf({ scan, from, after }: ShardStep["step"]): string | null
  * may have some, and only `countBy` trusts it nevertheless.
  */
 function trustsEntries(rows: QueriedRows, { scope, scan, sink, past }: QueryStep, index: IndexDefinition): boolean {
-  if (past !== undefined || scope.hashFields !== null) return false;
+  if (past?.hidden !== undefined || scope.hashFields !== null) return false;
   if (index.marksStale) return !hasMark(rows, scan.head + HAS_STALE);
   const countsGroups = sink.kind === "totals" && sink.aggregate.function === "count" && sink.aggregate.by !== null;
   return countsGroups && index.listsStrays === true && "isExact" in scan && scan.isExact;

@@ -4,10 +4,12 @@
  */
 import {
   type FindQuery,
+  type IndexAnswers,
   type IndexQuery,
   isUnready,
   type NearestQuery,
   type ShardAnswer,
+  type StepQuery,
   type Unready,
 } from "../../../indexing/index-reads.ts";
 import type { SystemChange } from "../../../bridge/shard-protocol.ts";
@@ -31,7 +33,7 @@ import { type PlannedQuery, planQuery } from "../plan/planner.ts";
 import { newStep, oldAnswer } from "../run/previous-release.ts";
 import { race } from "../run/race.ts";
 import { keptAnswer, queryStep } from "../run/query-step.ts";
-import type { QueryStep, StepAnswer } from "../../../indexing/query-types.ts";
+import type { QueryAnswer, QueryStep, StepAnswer } from "../../../indexing/query-types.ts";
 import { sentOptions } from "../language/sent-options.ts";
 import { sampleTypes } from "../plan/type-sample.ts";
 import {
@@ -198,22 +200,20 @@ export class ShardIndexes implements ModulePart {
     const { store } = this.#context;
     const timedRows = (): StoreRows => new StoreRows(store, bucket, nowMs, store.beginStep());
     switch (query.kind) {
-      case "step": {
-        const answer = this.query(bucket, query.step, nowMs);
-        return isUnready(answer) ? answer : keptAnswer(answer);
-      }
+      case "step":
+        return this.#stepAt(bucket, query, nowMs);
+      case "moment":
+        return query.holds ? store.moments.hold(bucket, nowMs, false) : store.moments.present(bucket, nowMs);
+      case "release":
+        store.moments.release(bucket, query.moment);
+        return null;
       case "query": {
         const step = newStep(query.step);
         const answer = this.query(bucket, step, nowMs);
         return isUnready(answer) ? answer : oldAnswer(keptAnswer(answer), step);
       }
-      case "find": {
-        const planned = this.#plan(bucket, query);
-        const read = (_: number, step: QueryStep): StepAnswer | Unready => this.query(bucket, step, nowMs);
-        return planned === null
-          ? ABSENT
-          : firstSteps(planned, { shards: [0], visitsMax: query.visitsMax, read }, false);
-      }
+      case "find":
+        return this.#find(bucket, query, nowMs);
       case "span":
         return this.#spanStep(bucket, query.step, query.lockedAtMs ?? nowMs);
       case "audit": {
@@ -236,6 +236,30 @@ export class ShardIndexes implements ModulePart {
     }
   }
 
+  /** A step that is not likely the last one holds its moment, so that a write does not make the query begin again. */
+  #stepAt(bucket: number, { step, moment: given }: StepQuery, nowMs: number): QueryAnswer | Unready {
+    const { moments } = this.#context.store;
+    const moment = given && moments.resume(bucket, given, nowMs);
+    const isPresent = moment === undefined || moments.isUnchanged(bucket, moment);
+    const asked: QueryStep = isPresent ? step : { ...step, past: { moment: moment.stamp, isHeld: true } };
+    const answer = this.query(bucket, asked, moment?.nowMs ?? nowMs);
+    if (isUnready(answer)) return answer;
+    const kept = keptAnswer(answer);
+    if (moment === undefined) return kept;
+    const isFull = step.sink.kind === "page" && kept.matchCount === step.sink.limit;
+    const goesOn = step.scan.kind === "postings" || (kept.reached !== null && !isFull);
+    return { ...kept, moment: goesOn && moment.hold === 0 ? moments.hold(bucket, moment.nowMs) : moment };
+  }
+
+  #find(bucket: number, query: FindQuery, nowMs: number): IndexAnswers["find"] {
+    const { moments } = this.#context.store;
+    const planned = moments.isBetweenParts ? null : this.#plan(bucket, query);
+    if (planned === null) return ABSENT;
+    const read = (_: number, step: QueryStep): StepAnswer | Unready => this.query(bucket, step, nowMs);
+    const first = firstSteps(planned, { shards: [0], visitsMax: query.visitsMax, read }, false);
+    return "rounds" in first ? { ...first, moments: [moments.hold(bucket, nowMs)] } : first;
+  }
+
   /** Null unless the asker knows the same indexes. Throws like `planQuery`. */
   #plan(bucket: number, { options, prefixes, readable, numbers }: FindQuery): PlannedQuery | null {
     const definitions = (this.#records.get(bucket) ?? NO_INDEXES).indexes.map(({ definition }) => definition);
@@ -244,20 +268,24 @@ export class ShardIndexes implements ModulePart {
     return planQuery(definitions, sentOptions(options, prefixes.map(bytesOfString)), { readable });
   }
 
-  /** A query of one step sees one state, so only the later steps let other requests pass. Throws CORRUPTION. */
+  /** A first step lets no other request pass, because it is usually the only one. Throws CORRUPTION. */
   query(bucket: number, step: QueryStep, nowMs: number): StepAnswer | Unready {
     const { scope, scan, sink, past } = step;
     const number = numberIn(scan.head);
     this.#stepShare.wasBusy = true;
-    const record = past === undefined ? this.#records.get(bucket) : this.#recordAt(bucket, past.moment, nowMs);
+    const { store } = this.#context;
+    if (past !== undefined && past.isHeld !== true) this.#requirePin(bucket, past.moment, nowMs);
+    const record = past === undefined ? this.#records.get(bucket) : this.#recordAt(bucket, past.moment);
     const index = record?.indexes.find(({ definition }) => definition.number === number);
     if (number !== 0 && index?.state !== "ready") return { unready: index?.state ?? "absent" };
-    const { store } = this.#context;
     const timer = store.beginStep(step.from !== null);
-    const rows =
-      past === undefined
-        ? new StoreRows(store, bucket, nowMs, timer)
-        : new StoreRows(store, bucket, stampMs(past.moment), timer, { ...past, hidden: new Set(past.hidden) });
+    const rows = new StoreRows(
+      store,
+      bucket,
+      past === undefined || past.isHeld ? nowMs : stampMs(past.moment),
+      timer,
+      past && { moment: past.moment, hidden: past.hidden && new Set(past.hidden) },
+    );
     const wantsAll = (prefix: string): boolean => scope.excluded === null && covers(scope.prefixes, prefix);
     const mayCount = sink.kind === "totals" || (sink.skipCount ?? 0) > 0;
     if (mayCount && index?.definition.prefixes.every(wantsAll)) rows.withStretches();
@@ -282,13 +310,19 @@ export class ShardIndexes implements ModulePart {
       return spanStepIn(recent, this.#records.get(bucket) ?? NO_INDEXES, step);
     }
     const rows = new StoreRows(store, bucket, stampMs(moment), timer, { moment, countsDead: step.from === null });
-    return spanStepIn(rows, this.#recordAt(bucket, moment, nowMs), step);
+    this.#requirePin(bucket, moment, nowMs);
+    return spanStepIn(rows, this.#recordAt(bucket, moment), step);
   }
 
-  /** A build makes entries only for present values, so an index must have been ready then. Throws HISTORY_GONE. */
-  #recordAt(bucket: number, moment: Stamp, nowMs: number): IndexRecord {
+  /** Throws HISTORY_GONE. */
+  #requirePin(bucket: number, moment: Stamp, nowMs: number): void {
+    const { store, fences } = this.#context;
+    if (!store.pins.has(moment, nowMs) || (fences.has(bucket) && !store.pins.holdsFenced(bucket))) orThrow(MOMENT_GONE);
+  }
+
+  /** A build makes entries only for present values, so an index must have been ready then. */
+  #recordAt(bucket: number, moment: Stamp): IndexRecord {
     const { store } = this.#context;
-    if (!store.pins.has(moment, nowMs)) orThrow(MOMENT_GONE);
     const key = indexesKey(bucket);
     const isUnchanged = !store.findKey(SYSTEM_BUCKET, key) || !isAbove(stampOf(store), moment);
     if (isUnchanged) return this.#records.get(bucket) ?? NO_INDEXES;

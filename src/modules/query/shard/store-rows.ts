@@ -1,8 +1,8 @@
-/** The keys of a bucket and the entries of its indexes, at present or at a pinned moment. Shard thread. */
+/** The keys of a bucket and the entries of its indexes, at present or at a kept moment. Shard thread. */
 import { bytesOfString, byteString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { murmur3 } from "../../../core/bytes/murmur3.ts";
 import { COMPANIONS, companionId } from "../../../core/companions.ts";
-import { isAbove, MAX_STAMP, type Stamp, stampOf } from "../../../core/stamp.ts";
+import { compareStamps, MAX_STAMP, type Stamp } from "../../../core/stamp.ts";
 import { isCountable, isOfMistyped } from "../../../indexing/entry-format.ts";
 import { borrowedDocument } from "../../../indexing/json-document.ts";
 import { BATCH_KEYS_MAX, type KeyBatch, type QueriedRows } from "../../../indexing/key-batch.ts";
@@ -38,16 +38,21 @@ const HASHES = new Uint32Array(BATCH_KEYS_MAX);
 const BATCHED = new Array<BatchedKey | null>(BATCH_KEYS_MAX).fill(null);
 
 type Visit = Parameters<Rows["walk"]>[3];
+type Found = Omit<FoundVersion, "origin" | "value">;
+
+function isAfter({ stampHigh, stampLow }: Pick<Version, "stampHigh" | "stampLow">, { high, low }: Stamp): boolean {
+  return compareStamps(stampHigh, stampLow, high, low) > 0;
+}
 
 function isDocument(bytes: Uint8Array, start: number, end: number): boolean {
   return borrowedDocument({ bytes, start, end }) !== null;
 }
 
-/** How rows read a pinned moment. */
+/** How rows read a kept moment. */
 export interface PastRows {
   readonly moment: Stamp;
   /** The values of these keys count as absent. */
-  readonly hidden?: ReadonlySet<string>;
+  readonly hidden?: ReadonlySet<string> | undefined;
   /** A walk uses no gaps and visits each dead key, so it costs what it would on a replica that remembers nothing. */
   readonly countsDead?: boolean;
 }
@@ -130,7 +135,6 @@ export class StoreRows implements QueriedRows {
       const keys = Array.from({ length: count }, (_, at) => bytes.slice(keyStarts[at], ends[at + 1]));
       cold.overlap(keys.map((key) => announceKey(store, bucket, key, "value")));
     }
-    if (this.#past !== null) return;
     for (let at = 0; at < count; at++) HASHES[at] = murmur3(bytes, keyStarts[at]!, ends[at + 1]!, bucket);
     memtables.warm(HASHES, count);
     const isBatched = !undecided.any && tree.tableCount > 0;
@@ -144,29 +148,44 @@ export class StoreRows implements QueriedRows {
 
   foundAt(at: number): Version | null {
     const { bytes, keyStarts, ends } = this.#batch!;
-    if (this.#past !== null) return this.get("values", bytes.subarray(0, ends[at + 1]), keyStarts[at]!);
+    const newest = this.#newestAt(at);
+    const past = this.#past;
+    if (past === null || (!past.hidden?.size && (newest === null || !isAfter(newest, past.moment))))
+      return newest && this.#ifVisible(newest);
+    return this.get("values", bytes.subarray(0, ends[at + 1]), keyStarts[at]!);
+  }
+
+  #newestAt(at: number): Found | null {
+    const { bytes, keyStarts, ends } = this.#batch!;
     const batched = BATCHED[at];
     if (batched?.isComplete === true) {
       const { found } = batched.lookUp;
-      if (found?.kind !== VersionKind.pointer) return found && this.#ifVisible(found);
+      if (found?.kind !== VersionKind.pointer) return found;
     }
     const store = this.#store;
-    return store.find(this.#bucket, bytes, keyStarts[at]!, ends[at + 1]!, HASHES[at]!) ? this.#ifVisible(store) : null;
+    return store.find(this.#bucket, bytes, keyStarts[at]!, ends[at + 1]!, HASHES[at]!) ? store : null;
   }
 
   walk(space: Space, range: Range, isReverse: boolean, visit: Visit, counter?: Counter): boolean {
     const { undecided, stretches } = this.#store;
     const id = this.#idOf(space);
     undecided.checkBucket(id);
-    // Stretches describe all present rows.
-    if (this.#past !== null || this.#newerThan !== null) return this.#walk(space, range, isReverse, visit, null);
+    const past = this.#past;
+    // Stretches describe all rows.
+    if (past?.hidden !== undefined || this.#newerThan !== null) return this.#walk(space, range, isReverse, visit, null);
     const isOfKeys = space === "values";
     const rows = { id, isCountable: isOfKeys ? isDocument : isCountable, takesNotes: isOfKeys };
-    if (!isOfKeys && isOfMistyped(range)) return this.#walkMistyped(rows, range, isReverse, visit);
+    if (past === null && !isOfKeys && isOfMistyped(range)) return this.#walkMistyped(rows, range, isReverse, visit);
     const isOffering = counter !== undefined && !isReverse && (isOfKeys || this.#offersStretches);
     if (!isOffering || !stretches.applyNotes(rows)) return this.#walk(space, range, isReverse, visit, null);
     const bounds = { low: range.low, high: range.high || ABOVE_ALL_KEYS };
-    const counted = new StretchWalk(stretches, rows, bounds, this.#nowMs, counter);
+    const counted = new StretchWalk(
+      stretches,
+      rows,
+      bounds,
+      { stamp: past?.moment ?? MAX_STAMP, nowMs: this.#nowMs },
+      counter,
+    );
     const low = counted.lead();
     if (low !== null) return this.#walk(space, { low, high: range.high }, false, visit, counted);
     counted.end(null);
@@ -203,14 +222,6 @@ export class StoreRows implements QueriedRows {
     gaps.begin(isReverse ? high : low, !isReverse);
     let isTakenToEnd = false;
     for (let deadCount = 0; row.valid && !isTakenToEnd; ) {
-      if (past !== null && this.#differs(space, row, past)) {
-        gaps.pass(EMPTY_BYTES, false);
-        const then = this.get(space, row.key, 0);
-        const { keyMemory, keyStart, keyEnd } = row;
-        if (!visit(then === null ? row : { ...then, keyMemory, keyStart, keyEnd }, then !== null)) break;
-        row.next();
-        continue;
-      }
       const countedEnd = counted === null ? null : counted.reach(row);
       if (countedEnd !== null) {
         gaps.end();
@@ -219,10 +230,20 @@ export class StoreRows implements QueriedRows {
         continue;
       }
       const isLive = isVisible(row.kind, row.expiryMs, nowMs);
+      const differs = past !== null && this.#differs(space, row, past);
+      if (isLive && (!differs || counted !== null)) row.locate();
+      // A new stretch describes the newest versions, whichever the reader sees.
+      const isCountable = isLive && counted?.pass(row);
+      if (differs) {
+        gaps.pass(EMPTY_BYTES, false);
+        const then = this.get(space, row.key, 0);
+        const { keyMemory, keyStart, keyEnd } = row;
+        if (!visit(then === null ? row : { ...then, keyMemory, keyStart, keyEnd }, then !== null)) break;
+        row.next();
+        continue;
+      }
       const gapEnd = gaps.pass(isLive ? EMPTY_BYTES : row.key, !isLive);
       deadCount = isLive ? 0 : deadCount + 1;
-      if (isLive) row.locate();
-      const isCountable = isLive && counted?.pass(row);
       if (deadCount % deadPerVisit === 0 && !visit(row, isLive, isCountable)) break;
       if (gapEnd === null || deadPerVisit === 1) row.next();
       else row.seek(gapEnd);
@@ -235,10 +256,10 @@ export class StoreRows implements QueriedRows {
 
   /** Whether the reader of a moment sees something else than the newest version of a key. */
   #differs(space: Space, newest: Row, { moment, hidden }: PastRows): boolean {
-    return isAbove(stampOf(newest), moment) || (space === "values" && hidden?.has(keyOf(newest)) === true);
+    return isAfter(newest, moment) || (space === "values" && hidden?.has(keyOf(newest)) === true);
   }
 
-  #ifVisible(found: Omit<FoundVersion, "origin" | "value">): Version | null {
+  #ifVisible(found: Found): Version | null {
     const { kind, expiryMs, stampHigh, stampLow } = found;
     if (!isVisible(kind, expiryMs, this.#nowMs)) return null;
     return {

@@ -1,0 +1,136 @@
+/**
+ * Runs a query so that all its steps read one moment. An attempt that loses its moment is dropped as a whole.
+ *
+ *   one shard   The first step reads the present, and tells its moment (shard/store/query-moments.ts). A second attempt
+ *               has the shard hold a moment before any step.
+ *   several     Each shard tells its moment, and its first step then fails if the bucket has changed since. If none
+ *               fails, all these states existed together between the two rounds.
+ *   otherwise   The steps read a snapshot (cluster/moments/query-snapshots.ts).
+ *
+ * Main thread only.
+ */
+import { Feature } from "../../../cluster/api/features.ts";
+import type { BucketRef } from "../../../cluster/api/request.ts";
+import type { QuerySnapshot } from "../../../cluster/moments/query-snapshots.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import { shardsOf } from "../../../core/token-table.ts";
+import { catching, type Waiting } from "../../../core/waiting.ts";
+import { type IndexAnswers, isUnready, type Progress, type StepQuery } from "../../../indexing/index-reads.ts";
+import type { ShardMoment } from "../../../indexing/query-types.ts";
+import { NodeIndexes } from "../node.ts";
+import { type Requester, readShards } from "./shard-reads.ts";
+
+const ATTEMPTS_MAX = 8;
+const NO_MOMENT = new EnvelopeError(
+  "UNAVAILABLE",
+  "the bucket kept changing during the query, and no snapshot could be kept; it is safe to retry",
+);
+
+/** How the steps of one attempt read the shards. */
+export interface Reading {
+  /** Runs before each round. */
+  prepare?(stepCount: number): Waiting;
+  at(step: StepQuery["step"], shard: number): StepQuery;
+  /** Gets each answer, also if another step of its round fails. */
+  took?(shard: number, answer: IndexAnswers["step"]): void;
+  end?(): void;
+}
+
+const AS_GIVEN: Reading = { at: (step) => ({ kind: "step", step }) };
+
+/** `run` continues from the rounds that it gets. Those of `begun` are used only if they `fit` its plans. */
+export function* atOneMoment<Value>(
+  requester: Requester,
+  bucket: BucketRef,
+  begun: (Progress & { readonly fits: boolean }) | undefined,
+  run: (reading: Reading, rounds: Progress["rounds"]) => Waiting<Value>,
+): Waiting<Value> {
+  const { coordinator } = requester.actor;
+  if (requester.within !== undefined || requester.spansMoments || !coordinator.features.isAgreed(Feature.querySteps))
+    return yield* run(AS_GIVEN, begun?.fits ? begun.rounds : []);
+  const indexes = coordinator.partOf(NodeIndexes);
+  if (begun?.fits === false) new ShardsReading(requester, bucket, false, begun.moments).end();
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const { id } = bucket;
+    const continued = attempt === 0 && begun?.fits && begun.moments !== undefined ? begun : undefined;
+    const reading =
+      continued === undefined
+        ? yield* readingFor(requester, bucket, attempt)
+        : new ShardsReading(requester, bucket, false, continued.moments);
+    const outcome = yield* catching(wrapped(run(reading, continued?.rounds ?? [])));
+    reading.end?.();
+    if (outcome instanceof EnvelopeError && outcome.code !== "HISTORY_GONE") throw outcome;
+    // A step follows an emptied bucket to its new id, which has no keys in an earlier snapshot.
+    if (!(outcome instanceof EnvelopeError) && bucket.id === id) return outcome.value;
+    indexes.restartCount += 1;
+  }
+  throw NO_MOMENT;
+}
+
+/** Tells an error that `work` returns from one that it throws. */
+function* wrapped<Value>(work: Waiting<Value>): Waiting<{ readonly value: Value }> {
+  return { value: yield* work };
+}
+
+function* readingFor(requester: Requester, bucket: BucketRef, attempt: number): Waiting<Reading> {
+  const { coordinator } = requester.actor;
+  const indexes = coordinator.partOf(NodeIndexes);
+  const isSpread = shardsOf(bucket).length > 1;
+  const isMet = isSpread ? attempt > 0 || indexes.isLocked(bucket) : attempt > 1;
+  const snapshot = isMet ? yield* indexes.snapshots.join(coordinator.moments) : null;
+  return snapshot === null ? new ShardsReading(requester, bucket, !isSpread && attempt > 0) : readingOf(snapshot);
+}
+
+function readingOf(snapshot: QuerySnapshot): Reading {
+  return {
+    at: (step) => ({ kind: "step", step: { ...step, past: { moment: snapshot.use() } } }),
+    end: () => snapshot.leave(),
+  };
+}
+
+/** Reads the moments that the shards tell. */
+class ShardsReading implements Reading {
+  readonly #requester: Requester;
+  readonly #bucket: BucketRef;
+  readonly #holdsFirst: boolean;
+  readonly #moments = new Map<number, ShardMoment>();
+  /** Each of the steps that a round has for one shard may get a hold. */
+  readonly #held: [number, ShardMoment][] = [];
+
+  constructor(requester: Requester, bucket: BucketRef, holdsFirst: boolean, moments: Progress["moments"] = []) {
+    this.#requester = requester;
+    this.#bucket = bucket;
+    this.#holdsFirst = holdsFirst;
+    for (const [at, shard] of shardsOf(bucket).slice(0, moments.length).entries()) this.#note(shard, moments[at]!);
+  }
+
+  *prepare(stepCount: number): Waiting {
+    const shards = shardsOf(this.#bucket);
+    if (this.#moments.size > 0 || (shards.length === 1 && stepCount === 1 && !this.#holdsFirst)) return;
+    const query = () => ({ kind: "moment", holds: shards.length === 1 }) as const;
+    const asked = shards.map((shard) => ({ shard, query }));
+    const moments = yield* readShards(this.#requester, this.#bucket, asked);
+    // Keys that one transaction has given the same expiry must expire together.
+    const nowMs = Math.max(...moments.map((moment) => moment.nowMs));
+    for (const [at, shard] of shards.entries()) this.#note(shard, { ...moments[at]!, nowMs });
+  }
+
+  at(step: StepQuery["step"], shard: number): StepQuery {
+    return { kind: "step", step, moment: this.#moments.get(shard) ?? "present" };
+  }
+
+  took(shard: number, answer: IndexAnswers["step"]): void {
+    if (!isUnready(answer)) this.#note(shard, answer.moment!);
+  }
+
+  end(): void {
+    const indexes = this.#requester.actor.coordinator.partOf(NodeIndexes);
+    for (const [shard, moment] of this.#held) indexes.release(this.#bucket, shard, moment);
+  }
+
+  #note(shard: number, moment: ShardMoment): void {
+    const known = this.#moments.get(shard);
+    if (moment.hold !== 0 && moment.hold !== known?.hold) this.#held.push([shard, moment]);
+    if (moment.hold !== 0 || !known?.hold) this.#moments.set(shard, moment);
+  }
+}

@@ -1,0 +1,246 @@
+/** A transaction runs before the first steps that a query sends to a shard. The answer must be that of one state. */
+import { describe, expect, spyOn, test } from "bun:test";
+import { connect, is } from "../../../src/client.ts";
+import { NodeMoments } from "../../../src/cluster/moments/node-moments.ts";
+import { EnvelopeError } from "../../../src/core/errors.ts";
+import { StretchWalk } from "../../../src/shard/store/stretch-walk.ts";
+import { NodeIndexes } from "../../../src/modules/query/node.ts";
+import { HOLD_LEASE_MS } from "../../../src/shard/store/query-moments.ts";
+import { keepingRule } from "../../../src/shard/store/keeping-rule.ts";
+import { VersionStore } from "../../../src/shard/store/version-store.ts";
+import { serve } from "../../cli/import/served-database.ts";
+import { movableTime } from "../../held-time.ts";
+import { until } from "../../until.ts";
+import { limitVisits, shortenStretches } from "./counted-steps.ts";
+
+const COUNT = 120;
+const keyOf = (n: number): string => `k${String(n).padStart(3, "0")}`;
+const accountOf = (balance: number) => ({ balance, parity: balance % 2, text: balance % 2 ? "odd one" : "even one" });
+
+async function bank(placement: string, options: object = {}) {
+  const server = await serve({ shards: 4, ...options });
+  const { database } = server;
+  const client = await connect({ nodes: [server.address] });
+  await database.buckets.create("bank", { placement });
+  await database.buckets.create("log");
+  const stores = new Set();
+  const { writeOpen } = VersionStore.prototype;
+  const spy = spyOn(VersionStore.prototype, "writeOpen").mockImplementation(function () {
+    stores.add(this);
+    return writeOpen.call(this);
+  });
+  const keptCount = (): number =>
+    sumOf([...stores].map((one) => one.readPoints.keptStamps().length + one.pins.momentCount));
+  const accounts = database.bucket("bank");
+  await accounts.indexes.create("byBalance", { fields: { balance: "number" } });
+  await accounts.indexes.create("byParity", { fields: { parity: "number" } });
+  await accounts.indexes.create("byText", { fields: { text: "searchable" } });
+  const state = new Map(Array.from({ length: COUNT }, (_, n) => [keyOf(n), 1000 + n]));
+  await accounts.putMany([...state].map(([key, balance]) => [key, accountOf(balance)]));
+  const states = [new Map(state)];
+  /** Moves an account to the other end of the keys, and money between two others. It also locks another bucket. */
+  async function transfer(): Promise<void> {
+    const turn = states.length;
+    const keys = [...state.keys()];
+    const [moved, from, to] = [keys[0], keys[1 + (turn % 7)], keys[COUNT - 1 - (turn % 5)]];
+    const added = `${turn % 2 ? "z" : "a"}${turn}`;
+    state
+      .set(added, state.get(moved))
+      .set(from, state.get(from) - 301)
+      .set(to, state.get(to) + 301)
+      .delete(moved);
+    states.push(new Map(state));
+    await database.transaction(async (tx) => {
+      await tx.bucket("bank").delete(moved);
+      for (const key of [added, from, to]) await tx.bucket("bank").put(key, accountOf(state.get(key)));
+      await tx.bucket("log").put(`log${turn}`, turn);
+    });
+  }
+  const figure = async (name: string): Promise<number> => {
+    const lines = (await (await fetch(`http://${server.http.replace("http://", "")}/metrics`)).text()).split("\n");
+    const values = lines.filter((line) => new RegExp(`^\\w+?_${name}[ {]`).test(line));
+    expect(values).not.toBeEmpty();
+    return values.reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
+  };
+  const close = async () => {
+    spy.mockRestore();
+    await client.close();
+    await server[Symbol.asyncDispose]();
+  };
+  const buckets = { embedded: accounts, client: client.bucket("bank") };
+  return { database, client, buckets, states, transfer, figure, stores, keptCount, [Symbol.asyncDispose]: close };
+}
+
+/** Runs `act` before each read of a shard, one at a time. */
+function beforeReads(act: (query) => unknown): Disposable {
+  const { submit } = NodeIndexes.prototype;
+  let last = Promise.resolve();
+  return spyOn(NodeIndexes.prototype, "submit").mockImplementation(function (read, done) {
+    last = last.then(() => act(read.query)).then(() => submit.call(this, read, done));
+  });
+}
+
+const sumOf = (numbers): number => [...numbers].reduce((sum, one) => sum + one, 0);
+const rowsOf = ({ entries }) => entries.map(({ key, value }) => [key, value.balance]);
+const byKey = (rows) => [...rows].sort(([a], [b]) => (a < b ? -1 : 1));
+const odd = (state) => [...state].filter(([, balance]) => balance % 2 === 1);
+const ALL = { limit: 1000 };
+
+/** Each query, and its answer in a state. */
+const QUERIES = {
+  sum: [(bucket) => bucket.find({}).sum("balance"), (state) => sumOf(state.values())],
+  "count of keys": [(bucket) => bucket.find({}).count(), (state) => state.size],
+  "count of entries": [
+    (bucket) => bucket.find({ where: { balance: is({ gte: -1e6 }) } }).count(),
+    (state) => state.size,
+  ],
+  "count of groups": [
+    async (bucket) => sumOf((await bucket.find({}).countBy("parity")).values()),
+    (state) => state.size,
+  ],
+  "page of keys": [async (bucket) => rowsOf(await bucket.find(ALL)), byKey],
+  "ordered page": [async (bucket) => byKey(rowsOf(await bucket.find({ orderBy: "balance", ...ALL }))), byKey],
+  race: [
+    async (bucket) => byKey(rowsOf(await bucket.find({ where: { parity: 1, balance: is({ gte: 0 }) }, ...ALL }))),
+    (state) => byKey(odd(state).filter(([, balance]) => balance >= 0)),
+  ],
+  "ranked page": [
+    async (bucket) =>
+      byKey(rowsOf(await bucket.find({ where: { $search: "odd one" }, orderBy: "$relevance", ...ALL }))),
+    (state) => byKey([...state].filter(([, balance]) => balance % 2 !== 0)),
+  ],
+};
+
+describe.each(["single", "spread"])("a %s bucket", (placement) => {
+  test.each(["embedded", "client"])("every answer shows one state, and keeps nothing: %s", async (way) => {
+    await using db = await bank(placement);
+    using _short = shortenStretches(8);
+    for (const [name, [ask, answerIn]] of Object.entries(QUERIES)) {
+      // A repeated count meets remembered stretches. Steps of four visits take them one by one.
+      for (const visitsMax of name.startsWith("count") ? [16, 4] : [16]) {
+        const first = db.states.length - 1;
+        using _visits = limitVisits(visitsMax);
+        using _writes = beforeReads(({ kind }) => kind !== "moment" && db.states.length - first < 10 && db.transfer());
+        const answer = await ask(db.buckets[way]);
+        expect(db.states.slice(first).map(answerIn), name).toContainEqual(answer);
+      }
+    }
+    const snapshotCount = await db.figure("query_snapshots_total");
+    expect(snapshotCount > 0).toBe(placement === "spread" && way === "client");
+    await until(() => db.keptCount() === 0);
+  });
+
+  test("without writes, a query neither begins again nor takes a snapshot", async () => {
+    await using db = await bank(placement);
+    using _visits = limitVisits(16);
+    for (const [ask, answerIn] of Object.values(QUERIES))
+      expect(await ask(db.buckets.client)).toEqual(answerIn(db.states[0]));
+    expect([await db.figure("query_restarts_total"), await db.figure("query_snapshots_total")]).toEqual([0, 0]);
+  });
+
+  test("keys that expire during a query are all there", async () => {
+    await using db = await bank(placement);
+    const time = movableTime();
+    await db.database.transaction(async (tx) => {
+      for (let n = 0; n < COUNT; n += 10) await tx.bucket("bank").put(keyOf(n), accountOf(0), { ttlMs: 600_000 });
+    });
+    await db.buckets.client.find({}).count();
+    using _visits = limitVisits(8);
+    let stepCount = 0;
+    using _expiry = beforeReads(({ kind }) => kind === "step" && ++stepCount === 6 && time.pass(600_001));
+    expect((await db.buckets.client.find(ALL)).entries).toHaveLength(COUNT);
+    expect((await db.buckets.client.find(ALL)).entries).toHaveLength(0.9 * COUNT);
+  });
+
+  test("a query whose bucket is emptied begins again", async () => {
+    await using db = await bank(placement);
+    using _visits = limitVisits(4);
+    let stepCount = 0;
+    using _acts = beforeReads(({ kind }) => {
+      if (kind === "step" && ++stepCount <= 12)
+        return stepCount < 12 ? db.transfer() : db.database.buckets.empty("bank");
+    });
+    expect(await db.buckets.client.find({}).sum("balance")).toBe(0);
+  });
+
+  test("a repeated count stays remembered beside a writer", async () => {
+    await using db = await bank(placement);
+    using _short = shortenStretches(4);
+    using _writes = beforeReads(() => db.buckets.embedded.put(keyOf(7), accountOf(7)));
+    await db.buckets.client.find({}).count();
+    using visits = spyOn(StretchWalk.prototype, "pass");
+    using offers = spyOn(StretchWalk.prototype, "lead");
+    expect(await db.buckets.client.find({}).count()).toBe(COUNT);
+    expect(offers).toHaveBeenCalled();
+    expect(visits.mock.calls.length).toBeLessThan(COUNT / 10);
+  });
+
+  test("a cancelled query releases its moment", async () => {
+    await using db = await bank(placement);
+    using _visits = limitVisits(4);
+    const aborter = new AbortController();
+    let stepCount = 0;
+    using _acts = beforeReads(async ({ kind }) => {
+      if (kind === "step" && ++stepCount === 12) {
+        expect(db.keptCount()).toBeGreaterThan(0);
+        aborter.abort();
+        await db.client.bucket("log").get("after the cancellation");
+      }
+      if (stepCount < 12) await db.transfer();
+    });
+    await expect(db.buckets.client.find({ signal: aborter.signal }).sum("balance")).rejects.toMatchObject({
+      code: "CANCELLED",
+    });
+    await until(() => stepCount >= 12 && db.keptCount() === 0);
+  });
+});
+
+test("the hold of an asker that is gone ends with its lease", async () => {
+  await using db = await bank("single");
+  const time = movableTime();
+  using _visits = limitVisits(4);
+  using _lost = spyOn(NodeIndexes.prototype, "release").mockImplementation(() => {});
+  await db.buckets.client.find({}).sum("balance");
+  expect(db.keptCount()).toBe(1);
+  time.pass(HOLD_LEASE_MS);
+  for (const store of db.stores) keepingRule(store, 0, new Set());
+  expect(db.keptCount()).toBe(0);
+});
+
+test("no limit of snapshots counts those of queries", async () => {
+  await using db = await bank("spread", { snapshotsMax: 1 });
+  const taken = [];
+  using _acts = beforeReads(async (query) => {
+    if (query.step?.past === undefined) return db.buckets.embedded.put(keyOf(0), accountOf(0));
+    if (taken.length === 0) taken.push([...db.stores].every(({ pins }) => pins.hasRoomFor(1)));
+  });
+  expect([await db.buckets.client.find({}).count(), taken]).toEqual([COUNT, [true]]);
+});
+
+test("concurrent queries share their snapshots", async () => {
+  await using db = await bank("spread");
+  using locked = spyOn(NodeIndexes.prototype, "isLocked").mockReturnValue(true);
+  const gate = Promise.withResolvers();
+  const { take } = NodeMoments.prototype;
+  using takes = spyOn(NodeMoments.prototype, "take").mockImplementation(function* (options) {
+    yield (resume) => void gate.promise.then(resume);
+    return yield* take.call(this, options);
+  });
+  const counts = Promise.all(Array.from({ length: 50 }, () => db.buckets.client.find({}).count()));
+  await until(() => locked.mock.calls.length === 50);
+  gate.resolve();
+  expect([new Set(await counts), takes.mock.calls.length]).toEqual([new Set([COUNT]), 2]);
+  await until(() => db.keptCount() === 0);
+});
+
+test("a query that can take no snapshot tries the present again", async () => {
+  await using db = await bank("spread");
+  using takes = spyOn(NodeMoments.prototype, "take").mockImplementation(function* () {
+    yield (resume) => resume();
+    throw new EnvelopeError("DISKFULL", "planted");
+  });
+  using _visits = limitVisits(4);
+  using _writes = beforeReads(() => takes.mock.calls.length === 0 && db.transfer());
+  expect(await db.buckets.client.find({}).sum("balance")).toBe(sumOf(db.states[0].values()));
+  expect(takes).toHaveBeenCalledTimes(1);
+});
