@@ -100,7 +100,7 @@ const SUBFOLDERS = listsOf({
   "modules/schemas": "ports",
   "modules/scripts": "lua node ports",
   "modules/scripts/lua": "library",
-  "modules/query": "language totals text plan run vectors shard ports",
+  "modules/query": "totals language text plan run vectors shard ports",
   record: "collections rdb ledger strings system",
   server: "port access monitor messages command-api scan admin commands connection binary http resp grpc",
   "server/commands": "connection admin keys strings",

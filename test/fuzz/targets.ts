@@ -6,6 +6,7 @@ import { COMPRESSED } from "./targets/compressed.ts";
 import { IMPORT_SOURCES } from "./targets/import-sources.ts";
 import { PEER_FRAMES, STRANGERS } from "./targets/peers.ts";
 import { FOUND_PAGE, QUERY_HITS, STEP_TOTALS } from "./targets/query-hits.ts";
+import { TOTAL_PARTS } from "./targets/total-parts.ts";
 import { RAFT } from "./targets/raft.ts";
 import { RECORDS } from "./targets/records.ts";
 import { REPLIES, REPLY_COUNTS } from "./targets/replies.ts";
@@ -26,6 +27,7 @@ export const TARGETS: readonly FuzzTarget[] = [
   RECORDS,
   QUERY_HITS,
   STEP_TOTALS,
+  TOTAL_PARTS,
   FOUND_PAGE,
   REPLIES,
   REPLY_COUNTS,

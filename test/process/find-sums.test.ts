@@ -1,13 +1,14 @@
-/** Sums on three nodes with four shards, whose totals cross threads and the network. */
+/** Sums and other totals on three nodes with four shards, whose totals cross threads and the network. */
 import { test } from "bun:test";
 import { connect } from "../../src/client.ts";
 import { Random } from "../../src/core/random.ts";
 import { compareAggregate, INDEXES, randomRow, store } from "../modules/query/sum-model.ts";
+import { compareRounds } from "../modules/query/totals-model.ts";
 import { scaled } from "../scale.ts";
 import { newSeed } from "../seed.ts";
 import { TestCluster } from "./test-cluster.ts";
 
-test("aggregates equal the model, also in transactions", async () => {
+test("aggregates and totals equal the model, also in transactions", async () => {
   const seed = newSeed();
   const random = new Random(seed);
   const cluster = await TestCluster.start({ nodes: 3, shards: 4 });
@@ -26,4 +27,6 @@ test("aggregates equal the model, also in transactions", async () => {
       await compareAggregate(tx.bucket("rows"), rows, random, `seed ${seed}, in a transaction`);
     });
   }
+  await database.buckets.create("orders");
+  await compareRounds(database, null, random, scaled(160), `seed ${seed}`);
 });

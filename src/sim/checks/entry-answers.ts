@@ -2,7 +2,7 @@
  * Compares each step over the entries of an index with a walk over the values of its bucket: its hits, the hits that it
  * has skipped, and its totals. The walk takes nothing from a stored entry.
  */
-import { byteString } from "../../core/bytes/bytes.ts";
+import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { LentPage } from "../../core/bytes/page-buffer.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { covers } from "../../indexing/definition.ts";
@@ -59,10 +59,14 @@ function checkSteps(indexes: ShardIndexes, store: VersionStore, onUnread: () => 
   };
 }
 
-/** The scans of wide and mistyped documents read every value. A part of a merge has no simple bounds. */
-function isComparable(step: QueryStep, { reached }: StepAnswer): step is EntryStep {
+/**
+ * The scans of wide and mistyped documents read every value. A part of a merge has no simple bounds, and neither has a
+ * part of a count that takes each entry of a document by itself.
+ */
+function isComparable(step: QueryStep, { reached, countsEachEntry }: StepAnswer): step is EntryStep {
   const { scope, scan, from, past } = step;
-  const isBounded = scan.kind === "ranges" || (scan.kind === "merge" && from === null && reached === null);
+  const isWhole = from === null && reached === null;
+  const isBounded = (scan.kind === "ranges" && (isWhole || !countsEachEntry)) || (scan.kind === "merge" && isWhole);
   return isBounded && scan.walked.length > 0 && past === undefined && scope.hashFields === null;
 }
 
@@ -97,9 +101,9 @@ function walkedMatches(rows: Rows, part: IndexPart, step: EntryStep, reached: st
 
 function givenText({ scan, sink }: EntryStep, { hits, matchCount, totals }: StepAnswer): string {
   if (sink.kind === "totals") {
-    const added = new Totals(sink.aggregate);
+    const added = new Totals(sink.parts);
     if (totals !== undefined) added.add(totals);
-    return JSON.stringify(totals === undefined ? matchCount : added.results());
+    return JSON.stringify(totals === undefined ? matchCount : added.results(matchCount));
   }
   const found =
     hits instanceof LentPage
@@ -112,9 +116,9 @@ function givenText({ scan, sink }: EntryStep, { hits, matchCount, totals }: Step
 function walkedText({ scan, sink }: EntryStep, answer: StepAnswer, matches: readonly Match[]): string {
   if (sink.kind === "totals") {
     if (answer.totals === undefined) return JSON.stringify(matches.length);
-    const totals = new Totals(sink.aggregate);
-    for (const { document } of matches) totals.addDocument(document);
-    return JSON.stringify(totals.results());
+    const totals = new Totals(sink.parts);
+    for (const { document } of matches) totals.addDocument(document, { bytes: EMPTY_BYTES, start: 0, end: 0 });
+    return JSON.stringify(totals.results(matches.length));
   }
   const hits = matches.slice(answer.hasWide || answer.hasMistyped ? 0 : sink.skipCount, sink.limit);
   const shown = hits.map(({ position, value, expiryMs }) => [position, sink.keysOnly ? "" : value, expiryMs]);

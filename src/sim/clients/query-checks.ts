@@ -2,10 +2,16 @@
  * Judges the hits, counts and aggregates of random queries. A query is no snapshot: it may miss a document that changes
  * meanwhile, or meet each of its versions. Each function describes the fault, or returns null.
  */
-import type { AskedAggregate } from "../../modules/query/language/query.ts";
-import type { Aggregated } from "../../modules/query/ports/queries.ts";
+import type { PartResult } from "../../modules/query/totals/totals.ts";
 import { type Doc, valuesOf } from "../checks/document-history.ts";
-import { compareValues, isMatch, orderedFields, type RandomQuery, sortValue } from "./random-documents.ts";
+import {
+  type AskedAggregate,
+  compareValues,
+  isMatch,
+  orderedFields,
+  type RandomQuery,
+  sortValue,
+} from "./random-documents.ts";
 
 /** The versions that each key may have had during a query. */
 export type Possible = ReadonlyMap<string, ReadonlySet<Doc | null>>;
@@ -54,19 +60,19 @@ export function wrongAggregate(
   query: RandomQuery,
   possible: Possible,
   asked: AskedAggregate,
-  { result, groups }: Aggregated,
+  { values: groups, results }: PartResult,
 ): string | null {
   const matches = matchesOf(query, possible);
   const { by } = asked;
-  if (by === null) return wrongResult(asked, matches, JSON.parse(result!));
-  const values: readonly unknown[] = groups.map(({ value }) => JSON.parse(value));
+  if (by === null) return wrongResult(asked, matches, JSON.parse(results[0]!));
+  const values: readonly unknown[] = groups!.map((value) => JSON.parse(value));
   const missed = matches.certain.flatMap((doc) => valuesOf(doc, by)).find((value) => !values.includes(value));
   if (missed !== undefined) return `misses the group ${missed}`;
   for (const [at, value] of values.entries()) {
     const isMember = (doc: Doc): boolean => valuesOf(doc, by).includes(value);
     const members = { certain: matches.certain.filter(isMember), doubtful: matches.doubtful.filter(isMember) };
     if (members.certain.length + members.doubtful.length === 0) return `invents the group ${value}`;
-    const fault = wrongResult(asked, members, JSON.parse(groups[at]!.result));
+    const fault = wrongResult(asked, members, JSON.parse(results[at]!));
     if (fault !== null) return `${fault} in the group ${value}`;
   }
   return null;

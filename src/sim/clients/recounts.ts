@@ -10,6 +10,7 @@ import { stampMs, stampOf } from "../../core/stamp.ts";
 import { shardsOf } from "../../core/token-table.ts";
 import type { IndexDefinition } from "../../indexing/definition.ts";
 import { isUnready } from "../../indexing/index-reads.ts";
+import { plainPart } from "../../modules/query/language/parts.ts";
 import { type PlannedQuery, planQuery } from "../../modules/query/plan/planner.ts";
 import { keptAnswer } from "../../modules/query/run/query-step.ts";
 import { race } from "../../modules/query/run/race.ts";
@@ -79,7 +80,7 @@ function wrongCount(
   visitsMax: number,
 ): string | null {
   const { options, by, readable } = count;
-  const terms = { readable, total: { function: "count", by } } as const;
+  const terms = { readable, parts: [plainPart("count", null, by)] };
   const counted = caught(() => resultOf(replica, planQuery(indexes, options, terms), visitsMax));
   if (counted === null || counted instanceof EnvelopeError) return null;
   // A walk backwards uses no remembered count.
@@ -102,5 +103,5 @@ function resultOf({ parts, bucket, nowMs }: Replica, planned: PlannedQuery, visi
   }
   if (isUnready(next.value)) return null;
   const { totals, matchCount } = next.value.page;
-  return JSON.stringify(totals?.results() ?? matchCount);
+  return JSON.stringify(totals?.results(0) ?? matchCount);
 }

@@ -273,7 +273,11 @@ export function modelTotal(documents: readonly unknown[], name: string, field: s
   const rounded = (scaled: bigint) => nearestDouble(scaled, 10n ** 500n) + 0;
   // A sum refuses a number beyond the range of a double, even if another one cancels it.
   if (name === "sum" && values.some((one) => !Number.isFinite(rounded(one.scaled ?? 0n)))) return Infinity;
-  if (name === "sum") return rounded(values.reduce((sum, one) => sum + (one.scaled ?? 0n), 0n));
+  const sum = values.reduce((total, one) => total + (one.scaled ?? 0n), 0n);
+  // It also refuses a string that is a number, and may refuse to round an integer.
+  const isSafe = (one) => Number.isSafeInteger(rounded(one.scaled ?? 0n));
+  if (name === "sum" && values.some((one) => typeof one === "string" && /^\d+$/.test(one))) return Infinity;
+  if (name === "sum") return values.every(isSafe) && !isSafe({ scaled: sum }) ? Infinity : rounded(sum);
   const best = values.sort(compare).at(name === "min" ? 0 : -1) ?? null;
   return best instanceof Exact ? rounded(best.scaled) : best;
 }

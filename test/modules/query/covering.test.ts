@@ -11,7 +11,7 @@ import { scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
 import { limitVisits } from "./counted-steps.ts";
 import { MemoryRows } from "./memory-rows.ts";
-import { ALL_KEYS, alone, raced } from "./memory-runs.ts";
+import { ALL_KEYS, alone, raced, termsOf } from "./memory-runs.ts";
 
 const LONG = "x".repeat(300);
 const NEWEST = { listsStrays: true, listsMissing: true };
@@ -35,7 +35,7 @@ const USUAL = {
   n: [-300, -2.5, 0, 0.001, 5, 5, 1200, 1e21, 1e-20, 0.1 + 0.2],
   b: [true, false],
 };
-const OTHERS = [undefined, null, [], {}, "5", 5, true, [[5]]];
+const OTHERS = [undefined, null, [], {}, "5x", 5, true, [[5]]];
 
 function anyDocument(random: Random, oddness: number) {
   const anyValue = (usual) => {
@@ -73,7 +73,7 @@ function anyQuestion(random: Random) {
 
 const outcomeOf = ({ page, cursor, previous, count }, total) =>
   total
-    ? (page.totals?.results() ?? count)
+    ? (page.totals?.results(count) ?? count)
     : [page.hits.map(({ key, value }) => byteString(key) + byteString(value)), cursor, previous];
 
 test("each plan gives the pages and totals of a scan of the keys, with and without stale entries", () => {
@@ -87,7 +87,7 @@ test("each plan gives the pages and totals of a scan of the keys, with and witho
       shards[(at % keyCount) % shards.length].put(`k${at % keyCount}`, anyDocument(random, oddness), at);
     for (let left = 12; left > 0; left--) {
       const [options, total] = anyQuestion(random);
-      const terms = { ...ALL_KEYS, total };
+      const terms = termsOf(total);
       const wanted = outcomeOf(raced(shards, planQuery([], { ...options, scan: true }, terms)), total);
       // An index from before 0.2.0 may leave mistyped documents out of an order, which a count of groups has too.
       const isOrdered = total === undefined || (total.function === "count" && total.by !== null);
@@ -115,7 +115,7 @@ function orders(shardCount: number, further = {}): MemoryRows[] {
 
 function costOf(shards, options, total?, how = { visitsMax: 2048 }) {
   for (const rows of shards) rows.readCount = rows.walkedCount = 0;
-  const planned = planQuery(shards[0].indexes, { where: { t: 1 }, ...options }, { ...ALL_KEYS, total });
+  const planned = planQuery(shards[0].indexes, { where: { t: 1 }, ...options }, termsOf(total));
   const found = raced(shards, planned, how);
   const sumOf = (name: string) => shards.reduce((sum, rows) => sum + rows[name], 0);
   return { ...found, valueCount: sumOf("readCount"), entryCount: sumOf("walkedCount") };
@@ -133,7 +133,7 @@ test.each([1, 3])("in %d shards, a covered query reads only the values of its pa
     for (const by of [null, "s"]) expect(costOf(shards, rare, { function: name, field: "n", by }).valueCount).toBe(0);
   for (const [name, result] of Object.entries({ min: '"s1000"', max: '"s1299"' })) {
     const { page, entryCount } = costOf(shards, {}, { function: name, field: "s", by: null });
-    expect([page.totals.results()[0][1], entryCount]).toEqual([result, shardCount]);
+    expect([page.totals.results(0)[0].results[0], entryCount]).toEqual([result, shardCount]);
   }
 });
 
@@ -179,19 +179,20 @@ test("a maximum under a narrow prefix does not walk the whole index", () => {
   const rows = new MemoryRows([INDEXES[7]]);
   for (let at = 0; at < 2000; at++) rows.put(at === 0 ? "own" : `k${at}`, { s: `s${at}` });
   const { page, entryCount } = costOf([rows], { where: {}, prefix: "own" }, { function: "max", field: "s", by: null });
-  expect([page.totals.results()[0][1], entryCount < 500]).toEqual(['"s0"', true]);
+  expect([page.totals.results(0)[0].results[0], entryCount < 500]).toEqual(['"s0"', true]);
 });
 
 test.each([INDEXES[1], INDEXES[2]])("a sum adds both numbers of [5, 5] in $name", (index) => {
   const rows = new MemoryRows([index]);
   rows.put("k", { t: 1, n: [5, 5] });
-  expect(costOf([rows], {}, { function: "sum", field: "n", by: null }).page.totals.results()[0][1]).toBe("10");
+  expect(costOf([rows], {}, { function: "sum", field: "n", by: null }).page.totals.results(0)[0].results[0]).toBe("10");
 });
 
 test("a minimum and a maximum compare the strings that their entries cut", () => {
   const rows = new MemoryRows(INDEXES.slice(0, 1));
   for (const last of "abcdefgh") rows.put(last, { t: 1, s: LONG + last });
-  const resultOf = (name) => costOf([rows], {}, { function: name, field: "s", by: null }).page.totals.results()[0][1];
+  const resultOf = (name) =>
+    costOf([rows], {}, { function: name, field: "s", by: null }).page.totals.results(0)[0].results[0];
   expect(["min", "max"].map(resultOf)).toEqual([`"${LONG}a"`, `"${LONG}h"`]);
 });
 

@@ -12,6 +12,7 @@ import { serve } from "../../cli/import/served-database.ts";
 import { unagreed } from "../../cluster/unagreed.ts";
 import { scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
+import { termsOf } from "./memory-runs.ts";
 
 const OPERANDS = { s: ["a", "b", "c"], n: [1, 2, 3], b: [false, true], 7: [1, 2] };
 const NAMES = Object.keys(OPERANDS);
@@ -59,7 +60,7 @@ function allIndexes() {
 
 /** How many fields of the order the entries of the index give; −1 if the query is refused. */
 function orderedCountWith(index, query, total): number {
-  const planned = caught(() => planQuery([index], query, { readable: [""], total }));
+  const planned = caught(() => planQuery([index], query, termsOf(total)));
   return planned instanceof Error ? -1 : planned.plans[0].orderedCount;
 }
 

@@ -1,14 +1,21 @@
 /** Runs planned queries over shards in memory (memory-rows.ts). Steps pass through JSON, as they do between threads. */
 import { byteString } from "../../../src/core/bytes/bytes.ts";
 import { numberIn } from "../../../src/indexing/entry-format.ts";
+import { countedBy } from "../../../src/modules/query/language/parts.ts";
 import { newAnswer, newStep, oldAnswer, oldStep } from "../../../src/modules/query/run/previous-release.ts";
 import { keptAnswer, queryStep } from "../../../src/modules/query/run/query-step.ts";
 import { race } from "../../../src/modules/query/run/race.ts";
 
 export const ALL_KEYS = { readable: [""] };
 
+/** The terms of totals with these parts, or of a page without any. */
+export const termsOf = (...parts) => ({
+  ...ALL_KEYS,
+  parts: parts[0] && parts.map((part) => ({ by: null, bins: null, top: null, ...part })),
+});
+
 /** The terms of a count, by a field or of all matches. */
-export const counting = (by = null) => ({ ...ALL_KEYS, total: { function: "count", by } });
+export const counting = (by = null) => termsOf({ function: "count", by });
 
 const sent = (value) => JSON.parse(JSON.stringify(value));
 
@@ -42,7 +49,7 @@ export function raced(shards, planned, how = {}) {
     next = running.next(answers);
   }
   const { hits, matchCount, totals } = next.value.page;
-  const groups = totals && new Map(totals.results().map(([value, json]) => [value, Number(json)]));
+  const groups = totals && new Map(countedBy(planned.query.wanted) ? totals.counts() : []);
   return { ...next.value, keys: hits.map(({ key }) => byteString(key)), count: matchCount, groups, isListed };
 }
 

@@ -21,6 +21,7 @@ const ROUNDS_OF_INDEXES = 12;
 /** Longer than a test may take, so a key expires only when the test moves the clock. */
 const TTL_MS = 600_000;
 const GUEST = { user: "guest", password: "a long password" };
+const NEW_REFUSAL = "a numeric string, or a sum that no number holds";
 const LISTS = [["s", "n"], ["b", { field: "s", reverse: true }], [{ field: "n", reverse: true }]];
 
 const hasRelease = isInHistory(PREVIOUS_RELEASE);
@@ -55,14 +56,17 @@ async function pagesOf(bucket, query, offset: number) {
 }
 
 /** Each count is asked twice, because the second one takes what the first has remembered. */
-async function totalsOf(bucket, query, [by, field]: string[]) {
+async function totalsOf(bucket, query, [by, field]: string[], isInTransaction: boolean) {
   const found = bucket.find(query);
   const counts = [["count"], ["countBy", by]];
   const results = [];
-  for (const [name, ...given] of [...counts, ...counts, ["min", field], ["max", field], ["sum", "n"]]) {
+  for (const [name, ...given] of [...counts, ...counts, ["min", field], ["max", field]]) {
     const result = await found[name](...given).catch(codeOf);
     results.push([name, ...given, result instanceof Map ? [...result] : result]);
   }
+  // The previous release rounds a bigint. A refusal of this one alone would end a transaction.
+  const refused = (cause) => (/cannot add|cannot hold/.test(cause.message) ? NEW_REFUSAL : codeOf(cause));
+  if (!isInTransaction) results.push(await found.sum("n").then(Number, refused));
   return results;
 }
 
@@ -72,7 +76,7 @@ function wideCounts(bucket): Promise<number[]> {
 
 /** Takes the found answer for each refused one. Indexes of the previous release do not serve `exists: false`. */
 function served(wanted, found) {
-  if (wanted === "NO_INDEX") return found;
+  if (wanted === "NO_INDEX" || found === NEW_REFUSAL) return found;
   return Array.isArray(wanted) ? wanted.map((one, at) => served(one, found?.[at])) : wanted;
 }
 
@@ -158,7 +162,7 @@ test.skipIf(!hasRelease).each(ROWS)(
         return wanted;
       };
       const way = random.pick(["embedded", "embedded", "guest", "transaction"]);
-      const totals = (bucket) => totalsOf(bucket, query, fields);
+      const totals = (bucket) => totalsOf(bucket, query, fields, way === "transaction");
       answeredCount += Number(
         Array.isArray(await compare(way, writesOf(2), (bucket) => pagesOf(bucket, query, offset))),
       );

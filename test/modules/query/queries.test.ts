@@ -41,7 +41,7 @@ const OPERANDS = {
   t: fc.constantFrom("", "?", "a", "AB", "ab, ac", "b a", "Äbc-b", "b abcde", "abcdf"),
 };
 
-const COUNT = { kind: "totals", aggregate: { function: "count", by: null } };
+const COUNT = { kind: "totals", parts: counting().parts };
 
 const listOf = (document, name) => [document[name]].flat().filter((value) => value !== undefined && value !== null);
 

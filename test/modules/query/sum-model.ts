@@ -8,10 +8,11 @@ import type { Random } from "../../../src/core/random.ts";
 const PLACES = 400;
 const ONE = 10n ** BigInt(PLACES);
 const FUNCTIONS = ["sum", "min", "max", "average"];
+const REFUSED = Symbol("a sum of safe integers that no number holds");
 const LONG = "x".repeat(300);
 /** The first two have the same hash in a table of groups. */
 const GROUPS = ["yjvxth", "adezhs", "", "é", `${LONG}a`, `${LONG}b`, true, false, 7, -1.5];
-const OTHERS = ["5", "2026-01-02", "2026-01-10", `${LONG}a`, `${LONG}b`, "\u0000", true, false, null, {}, [[3]]];
+const OTHERS = ["5x", "2026-01-02", "2026-01-10", `${LONG}a`, `${LONG}b`, "\u0000", true, false, null, {}, [[3]]];
 
 export const INDEXES = {
   byKind: { fields: { kind: "number" } },
@@ -103,6 +104,8 @@ function resultOf(name: string, rows: readonly Row[]): unknown {
   const values = rows.flatMap(({ amounts }) => amounts);
   const numbers = values.filter((value) => typeof value === "bigint");
   const sum = numbers.reduce((total, units) => total + units, 0n);
+  const isSafe = (units: bigint) => units % ONE === 0n && Number.isSafeInteger(Number(units / ONE));
+  if (name === "sum" && numbers.every(isSafe) && BigInt(nearestDouble(sum, ONE)) !== sum / ONE) return REFUSED;
   if (name === "sum") return nearestDouble(sum, ONE);
   if (name === "average") return numbers.length === 0 ? null : nearestDouble(sum, ONE * BigInt(numbers.length));
   const best = values.sort(compare).at(name === "min" ? 0 : -1) ?? null;
@@ -130,9 +133,12 @@ export async function compareAggregate(bucket, rows: Rows, random: Random, label
   const name = random.pick(FUNCTIONS);
   const matches = [...rows].filter(([key, row]) => key.startsWith(prefix) && test(row)).map(([, row]) => row);
   const message = `${label}: ${name} of ${JSON.stringify(query)}`;
-  expect(plain(await bucket.find(query)[name]("amount")), message).toBe(plain(resultOf(name, matches)));
+  // A refusal would end a transaction. totals.test.ts has such sums.
+  const wanted = resultOf(name, matches);
+  if (wanted !== REFUSED) expect(plain(await bucket.find(query)[name]("amount")), message).toBe(plain(wanted));
   const groups = [...new Set(matches.flatMap((row) => row.groups))].sort(compare);
   const members = (group: unknown) => matches.filter((row) => row.groups.includes(group));
+  if (groups.some((group) => resultOf(name, members(group)) === REFUSED)) return;
   const found = await bucket.find(query)[name]("amount", { by: "group" });
   expect(
     [...found].map(([group, result]) => [group, plain(result)]),

@@ -110,7 +110,7 @@ test("a number with too distant digits is refused, and so is a result that no do
 
 longTest("arrays beyond the length that a document lists are added whole", async () => {
   await using db = await served();
-  const items = Array.from({ length: 30_000 }, (_, at) => ({ n: [at, "1", [1]], o: [[{ n: 0.01 }, 1, 2, 3]] }));
+  const items = Array.from({ length: 30_000 }, (_, at) => ({ n: [at, "x", [1]], o: [[{ n: 0.01 }, 1, 2, 3]] }));
   await db.put(JSON.stringify({ items }));
   const all = db.rows.find({});
   const results = [await all.sum("items.n"), await all.sum("items.o[0].n"), await all.min("items.n")];

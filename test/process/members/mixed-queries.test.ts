@@ -22,8 +22,10 @@ const INDEXES = {
 function documentOf(random: Random): Uint8Array {
   const fields = JSON.parse(new TextDecoder().decode(KINDS.mixed.document(random)));
   const t = `${random.pick(WORDS)} ${random.pick(WORDS)}`;
+  // Only the new release refuses some sums of n.
+  const m = random.pick([1, 0.1, 1e21, 2 ** 60, [2, 2], "none"]);
   return new TextEncoder().encode(
-    JSON.stringify({ ...fields, t, ...(random.chance(0.002) && { n: [...Array(300).keys()] }) }),
+    JSON.stringify({ ...fields, t, m, ...(random.chance(0.002) && { n: [...Array(300).keys()] }) }),
   );
 }
 
@@ -70,7 +72,7 @@ test.skipIf(!isInHistory(PREVIOUS_RELEASE))("both releases plan queries for the 
       await post(node, "find", { ...query, limit: 5, offset: 1100 }),
       await post(node, "count", counted),
       await post(node, "count-by", { ...counted, field: "s" }),
-      await post(node, "aggregate", { ...counted, function: "sum", field: "n", by: "b" }),
+      await post(node, "aggregate", { ...counted, function: "sum", field: "m", by: "b" }),
       await post(node, "aggregate", { ...counted, function: "max", field: "n" }),
     ];
   };

@@ -13,10 +13,12 @@ import {
   parsePrefixes,
 } from "../../../indexing/definition.ts";
 import type { HitFields } from "../../../indexing/hash-document.ts";
-import type { Aggregate, Filter, Scope, TotalsSink } from "../../../indexing/query-types.ts";
+import type { Filter, Part, Scope, TotalsSink } from "../../../indexing/query-types.ts";
+import { fieldsOf } from "../totals/totals.ts";
 import { NO_CURSOR, parseCursor } from "./cursors.ts";
 import { hasSearch } from "./filter.ts";
 import { NO_ORDER, type Order, orderOf } from "./order.ts";
+import { type AskedPart, lonePart } from "./parts.ts";
 import { searchedField } from "./searchable-conditions.ts";
 import { EXCLUDED, type Excluding } from "./sent-options.ts";
 import { ALL_WORDS, conjunctsOf, isSameField, parseWhere } from "./where.ts";
@@ -60,7 +62,10 @@ export interface Request {
 export interface Query extends Request {
   readonly filter: Filter;
   readonly order: Order;
-  /** The first field of an order that a plain count has dropped, because it keeps all matches; otherwise null. */
+  /**
+   * A field whose index may serve totals of all documents: the first one of an order that a plain count has dropped, or
+   * the only one that several parts or bins read. Otherwise null.
+   */
   readonly ignoredOrder: Field | null;
   /** The signature of the cursors; null without one. */
   readonly signature: string | null;
@@ -74,21 +79,12 @@ export interface Query extends Request {
   filterWith(searchable: readonly Field[]): Filter;
 }
 
-/** An aggregate with the names of its fields. */
-export type AskedTotal = { readonly function: "count"; readonly by: string | null } | AskedAggregate;
-
-export interface AskedAggregate {
-  readonly function: Exclude<Aggregate["function"], "count">;
-  readonly field: string;
-  readonly by: string | null;
-}
-
 /** What a query depends on besides its options. */
 export interface QueryTerms {
   /** The prefixes that the user may read. */
   readonly readable: readonly string[];
-  /** Without it, the query wants a page. */
-  readonly total?: AskedTotal | undefined;
+  /** Without them, the query wants a page. */
+  readonly parts?: readonly AskedPart[] | undefined;
   /** A query finds hashes only if it names an index on them. Without these fields a page has only their keys. */
   readonly hashFields?: HitFields | undefined;
   /** The longest reply that the client accepts. */
@@ -114,7 +110,7 @@ export function parseQuery(all: readonly IndexDefinition[], given: unknown, term
   const filterWith = (searchable: readonly Field[]): Filter => parseWhere(options["where"], fieldOf, searchable);
   const filter = filterWith(fieldsWith(covering, isSearchable));
   if (hashFields !== null && hasSearch(filter)) throw invalidArgument("search reads JSON values, not hashes");
-  const { order, isOptional, ignoredOrder } = neededOrder(options, named, filter, terms.total);
+  const { order, isOptional, ignoredOrder } = neededOrder(options, named, filter, terms.parts);
   const { after, until, signature, isBackward } = boundsOf(options, terms);
   const excluded = (given as Excluding)[EXCLUDED] ?? null;
   return {
@@ -128,7 +124,7 @@ export function parseQuery(all: readonly IndexDefinition[], given: unknown, term
     },
     after,
     until,
-    wanted: terms.total ? wantedTotals(terms.total, named, options) : wantedPage(options, terms, after !== null),
+    wanted: terms.parts ? wantedTotals(terms.parts, named, options) : wantedPage(options, terms, after !== null),
     filter,
     order,
     ignoredOrder,
@@ -144,13 +140,13 @@ export function parseQuery(all: readonly IndexDefinition[], given: unknown, term
 
 function boundsOf(
   options: Options,
-  { total }: QueryTerms,
+  { parts }: QueryTerms,
 ): Pick<Query, "after" | "until" | "signature"> & Pick<Scope, "isBackward"> {
   const { after = null, before = null, until = null } = options;
   if (before !== null && (after ?? until) !== null)
     throw invalidArgument(`${after === null ? "until" : "after"} and before exclude each other`);
   const start = after === null && before === null ? null : parseCursor(after ?? before);
-  const end = until === null || total !== undefined ? null : parseCursor(until);
+  const end = until === null || parts !== undefined ? null : parseCursor(until);
   if (start !== null && end !== null && start.signature !== end.signature) throw invalidArgument(NO_CURSOR);
   const signature = (start ?? end)?.signature ?? null;
   return { after: start?.position ?? null, until: end?.position ?? null, signature, isBackward: before !== null };
@@ -158,7 +154,7 @@ function boundsOf(
 
 function hashFieldsOf(named: IndexDefinition | undefined, options: Options, terms: QueryTerms): HitFields | null {
   if (named?.on !== "hash") return null;
-  if (terms.total !== undefined) return [];
+  if (terms.parts !== undefined) return [];
   if (terms.hashFields === undefined && !flagOf(options, "keysOnly"))
     throw invalidArgument(`the index ${quoted(named.name)} is on hashes; give the option keysOnly, or use FT.SEARCH`);
   return terms.hashFields ?? [];
@@ -169,20 +165,26 @@ function neededOrder(
   options: Options,
   named: IndexDefinition | undefined,
   filter: Filter,
-  total: AskedTotal | undefined,
+  parts: readonly AskedPart[] | undefined,
 ): Pick<Query, "order" | "ignoredOrder"> & { isOptional: boolean } {
   const context = { filter, fieldOf: (name: string) => fieldNamed(named, name) };
   const asked = orderOf(options, context);
   // Only an order that leaves matches out changes a total.
   const keepsAll = flagOf(options, "includeMissing", true) && !asked.fields.some((one) => one.dropsMistyped);
-  const isIgnored = total !== undefined && (asked.isRanked === true || (keepsAll && asked.fields.length > 0));
+  const isIgnored = parts !== undefined && (asked.isRanked === true || (keepsAll && asked.fields.length > 0));
   const order = isIgnored ? NO_ORDER : asked;
-  const isCount = total?.function === "count";
-  const ignoredOrder = isIgnored && isCount && total.by === null ? (asked.fields[0]?.field ?? null) : null;
-  if (!isCount || total.by === null || order.fields.length > 0)
-    return { order, ignoredOrder, isOptional: order.fields.length === 0 };
+  const lone = parts && lonePart(parts);
+  const isOptional = order.fields.length === 0;
+  if (lone === null) {
+    const [name, other] = new Set(fieldsOf(parts!));
+    const isOnly = isOptional && name !== undefined && other === undefined;
+    return { order, ignoredOrder: isOnly ? context.fieldOf(name) : null, isOptional };
+  }
+  const isCount = lone?.function === "count";
+  const ignoredOrder = isIgnored && isCount && lone.by === null ? (asked.fields[0]?.field ?? null) : null;
+  if (!isCount || lone.by === null || !isOptional) return { order, ignoredOrder, isOptional };
   // A value without the field is in no group, so an index that sorts by the field can list all groups.
-  return { order: orderOf({ orderBy: total.by, includeMissing: false }, context), ignoredOrder, isOptional: isIgnored };
+  return { order: orderOf({ orderBy: lone.by, includeMissing: false }, context), ignoredOrder, isOptional: isIgnored };
 }
 
 function wantedPage(options: Options, terms: QueryTerms, hasCursor: boolean): WantedPage {
@@ -205,17 +207,26 @@ function limitOf(options: Options): number {
   return countOf(options, "limit", [1, LIMIT_MAX], options["until"] ? LIMIT_MAX : DEFAULT_LIMIT);
 }
 
-function wantedTotals(total: AskedTotal, named: IndexDefinition | undefined, options: Options): TotalsSink {
+function wantedTotals(parts: readonly AskedPart[], named: IndexDefinition | undefined, options: Options): TotalsSink {
   // A total ignores the options of a page, but refuses invalid ones.
   limitOf(options);
   flagOf(options, "keysOnly");
-  const by = total.by === null ? null : fieldNamed(named, total.by);
-  if (total.function === "count") return { kind: "totals", aggregate: { function: "count", by } };
-  const read = fieldNamed(named, total.field);
-  // The bytes in a hash do not tell their type, so a field that its index lacks is a number only if it is added.
-  const isAdded = read.type === "any" && (total.function === "sum" || total.function === "average");
-  const field: Field = isAdded ? { ...read, type: "number" } : read;
-  return { kind: "totals", aggregate: { function: total.function, field, by } };
+  return { kind: "totals", parts: parts.map((part) => withFields(part, named)) };
+}
+
+function withFields(part: AskedPart, named: IndexDefinition | undefined): Part {
+  // The bytes in a hash do not tell their type, so a field that its index lacks is a number only where one is needed.
+  const fieldOf = (name: string, isNumber: boolean): Field => {
+    const field = fieldNamed(named, name);
+    return isNumber && field.type === "any" ? { ...field, type: "number" } : field;
+  };
+  const { bins, top } = part;
+  let by = part.by === null ? null : fieldOf(part.by, bins?.kind === "numbers");
+  // Bins refuse the values of other types, so they have to see them.
+  if (bins !== null) by = { path: by!.path, type: named?.on === "hash" ? by!.type : "any" };
+  if (part.function === "count") return { function: "count", by, bins, top };
+  const field = fieldOf(part.field, part.function === "sum" || part.function === "average");
+  return { function: part.function, field, by, bins, top };
 }
 
 export function fieldsWith(indexes: readonly IndexDefinition[], test: (field: Field) => boolean): readonly Field[] {

@@ -10,9 +10,10 @@ import type { Field } from "../../../indexing/definition.ts";
 import type { OrderField } from "../../../indexing/query-types.ts";
 import { cutInterval } from "../../../indexing/value-format.ts";
 import { NO_ORDER } from "../language/order.ts";
+import { countedBy } from "../language/parts.ts";
 import type { Query } from "../language/query.ts";
 import { isSameField } from "../language/where.ts";
-import { foldedFilter, groupedBy, type IndexPlan, plansOn, plansOnMissing } from "./index-plan.ts";
+import { foldedFilter, type IndexPlan, plansOn, plansOnMissing } from "./index-plan.ts";
 import { type Plan, signatureOfSource, sortedFieldsOf } from "./sources.ts";
 
 const COMPETITORS_MAX = 3;
@@ -48,7 +49,7 @@ function searchCompetitor(first: IndexPlan, query: Query, planned: readonly Inde
   return planned.find(
     (other) =>
       other.walksWords !== first.walksWords &&
-      (other.restrictedCount > 0 || groupedBy(query) === null) &&
+      (other.restrictedCount > 0 || countedBy(wanted) === null) &&
       isComplete(other, query) &&
       (!isNumbered || signatureOfSource(other.source, scope) === signatureOfSource(first.source, scope)),
   );

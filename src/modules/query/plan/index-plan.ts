@@ -130,11 +130,6 @@ export function foldedFilter(filter: Filter, indexes: readonly IndexDefinition[]
   return folded.length === 0 ? filter : withFoldedConditions(filter, folded);
 }
 
-/** The field by which a query counts its matches, if any. */
-export function groupedBy({ wanted }: Query): Field | null {
-  return wanted.kind === "totals" && wanted.aggregate.function === "count" ? wanted.aggregate.by : null;
-}
-
 /** Null if the part is of no use. */
 function planOn(part: IndexPart, query: Query, mergedMax: number): IndexPlan | null {
   const { index, fields, searched } = part;

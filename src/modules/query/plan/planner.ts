@@ -8,6 +8,7 @@ import { ABOVE_ALL } from "../../../indexing/value-format.ts";
 import { NO_CURSOR } from "../language/cursors.ts";
 import { hasSearch } from "../language/filter.ts";
 import { conditionOn, NO_ORDER } from "../language/order.ts";
+import { extremeOf } from "../language/parts.ts";
 import { fieldsWith, parseQuery, type Query, type QueryTerms } from "../language/query.ts";
 import { conjunctsOf } from "../language/where.ts";
 import { competitorsOf } from "./competitors.ts";
@@ -79,7 +80,7 @@ function plansOnOlderWords(query: Query): IndexPlan[] {
   return plansOn(covering, { ...query, filter: query.filterWith([]) }).filter(({ walksWords }) => walksWords);
 }
 
-/** A count of all documents ignores its order. But an index of that order has them all, if it lists missing values. */
+/** Totals of all documents need no order. But an index of one field has them all, if it lists missing values. */
 function plansOnIgnoredOrder(query: Query): Plan[] {
   const { ignoredOrder, filter, covering, signature } = query;
   if (ignoredOrder === null || conjunctsOf(filter).length > 0 || signature !== null) return [];
@@ -94,11 +95,10 @@ function plansOnIgnoredOrder(query: Query): Plan[] {
  */
 function inOrderOfExtreme(query: Query): Query | null {
   const { wanted, order, filter, covering, scope, signature } = query;
-  const aggregate = wanted.kind === "totals" ? wanted.aggregate : null;
-  if ((aggregate?.function !== "min" && aggregate?.function !== "max") || aggregate.by !== null) return null;
-  const { field } = aggregate;
+  const extreme = extremeOf(wanted);
+  if (extreme === null) return null;
+  const { field, isReverse } = extreme;
   if (order.fields.length > 0 || signature !== null || hasSearch(filter) || conditionOn(field, filter)) return null;
-  const isReverse = aggregate.function === "max";
   const fields = [{ field, intervals: null, absent: null }];
   const ordered = {
     ...query,

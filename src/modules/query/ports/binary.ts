@@ -4,20 +4,18 @@ import { utf8 } from "../../../core/bytes/bytes.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { runCatching, type Waiting } from "../../../core/waiting.ts";
 import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
-import { jsonOfValue } from "../../../indexing/value-format.ts";
 import {
-  AGGREGATE_FUNCTIONS,
+  type AggregateFunction,
   FIND_REQUESTS,
   type FindRequest,
   isOutdatedQuery,
   unpackVector,
 } from "../../../wire/find-request-format.ts";
-import type { AskedAggregate, AskedTotal } from "../language/query.ts";
-import { parseObject, sentOptions } from "../language/sent-options.ts";
-import type { Answered } from "../run/race.ts";
+import { type AskedPart, parseParts, plainPart } from "../language/parts.ts";
+import { sentOptions } from "../language/sent-options.ts";
 import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } from "./indexes.ts";
 import { nearest } from "./nearest.ts";
-import { aggregatedOf, countedOf, explain, find, findSent, groupedOf, type SentQuery, totalOf } from "./queries.ts";
+import { explain, find, findSent, type SentQuery, type Totaled, totalsOf } from "./queries.ts";
 import { inTransaction } from "./transaction-query.ts";
 import type { Requester } from "./shard-reads.ts";
 import { actorOf, bucketNameProblem, failureOf } from "../../../server/binary/bucket-requests.ts";
@@ -27,6 +25,7 @@ import { handlersFor } from "../../../server/binary/module-requests.ts";
 
 const OPTIONS_LENGTH_MAX = 1024 * 1024;
 const VECTOR_BYTES_MAX = 64 * 1024;
+const TEXT_FRAMING_BYTES = 5;
 const UNPARSED: object = {};
 const OUTDATED =
   "a query needs takesMissing, because an order keeps the values that lack its field; upgrade the client";
@@ -37,8 +36,13 @@ export interface Unsent {
   readonly replyBytesMax?: number;
 }
 
-/** A request for a count, for the counts of the groups of a field, or for an aggregate. */
-export type TotalRequest = SentQuery & ({ readonly field?: string } | AskedAggregate);
+/** A request for totals, or for a single one: a count, the counts of the groups of a field, or an aggregate. */
+export type TotalRequest = SentQuery &
+  (
+    | { readonly parts: string }
+    | { readonly field?: string }
+    | { readonly function: AggregateFunction; readonly field: string; readonly by: string | null }
+  );
 
 export const FIND_HANDLERS = handlersFor(FIND_REQUESTS, (session, id, sent, deadlineMs) => {
   const { coordinator, pending, sink, guard } = session;
@@ -98,25 +102,12 @@ export function* findRequest(requester: Requester, request: FindRequest, options
     case "countFoundBy":
     case "countFoundByIn":
     case "aggregate":
-    case "aggregateIn": {
-      const total = totalAskedBy(request);
-      return totalReply(total, yield* totalOf(requester, total, options, (request as SentQuery).begun));
-    }
+    case "aggregateIn":
     case "totals":
     case "totalsIn": {
-      const parts = [];
-      let index = null;
-      for (const [name, part] of Object.entries(parseObject(request.parts, "the parts"))) {
-        const [added] = AGGREGATE_FUNCTIONS.filter((one) => one in part);
-        const by = typeof part.by === "string" ? part.by : null;
-        const total: AskedTotal = added ? { function: added, field: part[added], by } : { function: "count", by };
-        const answered = yield* totalOf(requester, total, options);
-        const groups = answered.page.totals?.results() ?? [["", String(answered.page.matchCount)]];
-        const values = by === null ? null : groups.map(([value]) => jsonOfValue(value));
-        parts.push({ name, values, results: groups.map(([, result]) => result) });
-        index = answered.index;
-      }
-      return { type: "totaled", parts, index };
+      const parts = partsAskedBy(request);
+      const totaled = yield* totalsOf(requester, [...parts.values()], options, (request as SentQuery).begun);
+      return totalReply(request, parts, totaled, requester.replyBytesMax);
     }
     case "explain":
       return { type: "document", json: utf8(JSON.stringify(yield* explain(requester, options))) };
@@ -127,14 +118,45 @@ export function* findRequest(requester: Requester, request: FindRequest, options
   }
 }
 
-export function totalAskedBy(request: TotalRequest): AskedTotal {
-  if ("function" in request) return request;
-  return { function: "count", by: request.field ?? null };
+/** The parts by their names. Throws INVALID_ARGUMENT and TOO_LARGE. */
+export function partsAskedBy(request: TotalRequest): ReadonlyMap<string, AskedPart> {
+  if ("parts" in request) {
+    const problem = lengthProblem(request.parts);
+    if (problem !== null) throw problem;
+    return parseParts(request.parts);
+  }
+  const part =
+    "function" in request
+      ? plainPart(request.function, request.field, request.by)
+      : plainPart("count", null, request.field ?? null);
+  return new Map<string, AskedPart>().set("", part);
 }
 
-export function totalReply(total: AskedTotal, answered: Answered): BinaryReply {
-  if (total.function !== "count") return { type: "aggregated", ...aggregatedOf(total, answered) };
-  return total.by === null ? { type: "counted", ...countedOf(answered) } : { type: "grouped", ...groupedOf(answered) };
+/** The reply of the request's own kind. Throws TOO_LARGE. */
+export function totalReply(
+  request: TotalRequest,
+  asked: ReadonlyMap<string, AskedPart>,
+  { parts, index }: Totaled,
+  replyBytesMax = Number.POSITIVE_INFINITY,
+): BinaryReply {
+  if ("parts" in request) {
+    const texts = parts.flatMap(({ values, results }) => results.concat(values ?? []));
+    if (texts.reduce((sum, json) => sum + Buffer.byteLength(json) + TEXT_FRAMING_BYTES, 0) > replyBytesMax)
+      throw new EnvelopeError(
+        "TOO_LARGE",
+        `the totals exceed the ${replyBytesMax} bytes of a reply; ask for fewer groups`,
+      );
+    return { type: "totaled", parts: Array.from(asked.keys(), (name, at) => ({ name, ...parts[at]! })), index };
+  }
+  const { values, results } = parts[0]!;
+  if (!("function" in request))
+    return values === null
+      ? { type: "counted", count: Number(results[0]), index }
+      : { type: "grouped", groups: values.map((value, at) => ({ value, count: Number(results[at]) })), index };
+  // This reply has only JSON, and no mark of a bigint.
+  const resultAt = (at: number): string => results[at]!.replace(/n$/, "");
+  const groups = values?.map((value, at) => ({ value, result: resultAt(at) })) ?? [];
+  return { type: "aggregated", result: values === null ? resultAt(0) : null, groups, index };
 }
 
 /** Throws INVALID_ARGUMENT and TOO_LARGE. */

@@ -1,20 +1,22 @@
 /** Queries of documents, for all ports. A user finds only the keys that the user may read. Main thread only. */
 
+import { Feature } from "../../../cluster/api/features.ts";
 import { type BucketRef, layoutOf } from "../../../cluster/api/request.ts";
-import { caught, EnvelopeError } from "../../../core/errors.ts";
+import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { awaited, catching, runCatching, type Waiting } from "../../../core/waiting.ts";
 import { isUnready, type Progress, type StepQuery } from "../../../indexing/index-reads.ts";
-import { jsonOfValue } from "../../../indexing/value-format.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { Task } from "../../../server/admin/actor.ts";
 import type { Found } from "../../../wire/found-format.ts";
 import { NodeIndexes } from "../node.ts";
-import { type AskedTotal, PAGE_BYTES_MAX, type Query } from "../language/query.ts";
+import { type AskedPart, lonePart, plainPart } from "../language/parts.ts";
+import { PAGE_BYTES_MAX, type Query } from "../language/query.ts";
 import { sentOptions } from "../language/sent-options.ts";
 import { explanationOf } from "../plan/plan-text.ts";
 import { type PlannedQuery, planQuery } from "../plan/planner.ts";
 import { type Answered, fingerprintOf, type Reply, type Round, race } from "../run/race.ts";
+import { countResult, fieldsOf, type PartResult } from "../totals/totals.ts";
 import { atOneMoment, type Reading } from "./one-moment.ts";
 import { type Begun, relayPage, type SentQuery } from "./relayed-page.ts";
 import { withTypedAdvice } from "./samples.ts";
@@ -32,23 +34,12 @@ export type { SentQuery };
 
 /** The writes of a transaction take part in its queries like a last shard with this number. */
 const OWN_WRITES = -1;
+const UNFINISHED_UPGRADE =
+  "the upgrade of the cluster is unfinished; until every member runs this release, totals have one part, without ranges, periods or top";
 
-export interface Counted {
-  readonly count: number;
-  readonly index: string | null;
-}
-
-export interface Grouped {
-  /** In the order of their values, which are JSON. */
-  readonly groups: readonly { readonly value: string; readonly count: number }[];
-  readonly index: string | null;
-}
-
-/** Values and results are JSON. With `by`, `result` is null. Without it, there are no groups. */
-export interface Aggregated {
-  readonly result: string | null;
-  /** In the order of their values. */
-  readonly groups: readonly { readonly value: string; readonly result: string }[];
+export interface Totaled {
+  /** In the order of the parts. */
+  readonly parts: readonly PartResult[];
   readonly index: string | null;
 }
 
@@ -80,40 +71,29 @@ function plannedPage(requester: Requester, options: unknown, begun?: Begun): Wai
 }
 
 /** Counts the documents that `find` would give on all its pages. */
-export function* countFound(requester: Requester, options: unknown): Waiting<Counted> {
-  return countedOf(yield* totalOf(requester, { function: "count", by: null }, options));
+export function* countFound(requester: Requester, options: unknown): Waiting<{ readonly count: number }> {
+  const { parts } = yield* totalsOf(requester, [plainPart("count", null, null)], options);
+  return { count: Number(parts[0]!.results[0]) };
 }
 
-/** Counts the same documents by the values that they have in a field. */
-export function* countFoundBy(requester: Requester, by: string, options: object): Waiting<Grouped> {
-  return groupedOf(yield* totalOf(requester, { function: "count", by }, options));
+/** Totals over the same documents. It continues from the steps that are `begun`. Only plain counts take a cursor. */
+export function totalsOf(
+  requester: Requester,
+  parts: readonly AskedPart[],
+  given: unknown,
+  begun?: Begun,
+): Waiting<Totaled> {
+  const options = fieldsOf(parts).length === 0 ? given : { ...(given as object), after: null };
+  return performing(requester, readingTask(requester, "find|count"), function* (bucket) {
+    const isAgreed = requester.actor.coordinator.features.isAgreed(Feature.querySteps);
+    if (!isAgreed && lonePart(parts)?.top !== null) throw invalidArgument(UNFINISHED_UPGRADE);
+    return totaledOf(parts, yield* answer(requester, bucket, options, { parts, begun }));
+  });
 }
 
-/** A total that reads fields of the same documents. */
-export function* aggregate(requester: Requester, total: AskedTotal, options: object): Waiting<Aggregated> {
-  return aggregatedOf(total, yield* totalOf(requester, total, options));
-}
-
-/** It continues from the steps that are `begun`. Only a plain count takes a cursor. */
-export function totalOf(requester: Requester, total: AskedTotal, given: unknown, begun?: Begun): Waiting<Answered> {
-  const options = total.function === "count" && total.by === null ? given : { ...(given as object), after: null };
-  const task = readingTask(requester, "find|count");
-  return performing(requester, task, (bucket) => answer(requester, bucket, options, { total, begun }));
-}
-
-export function countedOf({ page, index }: Answered): Counted {
-  return { count: page.matchCount, index };
-}
-
-export function groupedOf({ page, index }: Answered): Grouped {
-  const results = page.totals!.results();
-  return { groups: results.map(([value, result]) => ({ value: jsonOfValue(value), count: Number(result) })), index };
-}
-
-export function aggregatedOf({ by }: AskedTotal, { page, index }: Answered): Aggregated {
-  const results = page.totals!.results();
-  if (by === null) return { result: results[0]![1], groups: [], index };
-  return { result: null, groups: results.map(([value, result]) => ({ value: jsonOfValue(value), result })), index };
+/** Throws TOO_LARGE. */
+export function totaledOf(parts: readonly AskedPart[], { page: { totals, matchCount }, index }: Answered): Totaled {
+  return { parts: totals?.results(matchCount) ?? parts.map(() => countResult(matchCount)), index };
 }
 
 /** The plans of a page as text. Only a refusal reads a shard of the bucket. */
@@ -134,7 +114,7 @@ export function readingTask({ bucket }: Requester, command: string): Task {
 }
 
 interface Question {
-  readonly total?: AskedTotal;
+  readonly parts?: readonly AskedPart[];
   readonly begun?: Begun | undefined;
 }
 
@@ -142,7 +122,7 @@ function answer(requester: Requester, bucket: BucketRef, options: unknown, quest
   const { actor, hashFields, replyBytesMax } = requester;
   const terms = {
     readable: actor.principal.readablePrefixes(bucket.name),
-    total: question.total,
+    parts: question.parts,
     hashFields,
     replyBytesMax,
     isInTransaction: requester.within !== undefined,

@@ -133,7 +133,7 @@ function* planAndRun<Planned, Value>(
 
 /**
  * Sends the reads at once, when the user has a share of the node. The request is filling pages of up to `pageBytes`
- * together, and holds `listedBytes` in the lists of search terms. Throws the first error.
+ * together, and holds `listedBytes` in the lists of search terms and in groups. Throws the first error.
  */
 export function* readShards<Asked extends IndexQuery>(
   requester: Requester,
@@ -158,6 +158,9 @@ export function* readShards<Asked extends IndexQuery>(
   const indexes = coordinator.partOf(NodeIndexes);
   // The pages that earlier steps have brought are merged into one by now.
   account.keep(Math.min(0, keptBytes + PINNED_FACTOR * pageBytes - account.keptBytes));
+  // Groups take more memory than the answers that have brought them.
+  if (account.kind === "request" && listedBytes > account.keptBytes + account.freeBytes)
+    yield* account.keepInTurn(listedBytes - account.keptBytes);
   const answers = yield* runAll(
     queries.map(function* ({ shard, query, took }) {
       const answer = yield* indexes.read(

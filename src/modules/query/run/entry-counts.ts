@@ -26,10 +26,12 @@ export class EntryCounts implements Counter {
   readonly #found: StepMatches;
   /** The place of the group in an entry; −1 in a count without groups. */
   readonly #groupAt: number;
+  readonly #countsEachEntry: boolean;
   /** The group of the last entry or stretch, which its neighbours often share. */
   #last: Group | null = null;
 
-  constructor(found: StepMatches, groupAt: number) {
+  constructor(found: StepMatches, groupAt: number, countsEachEntry: boolean) {
+    this.#countsEachEntry = countsEachEntry;
     this.#found = found;
     this.#groupAt = groupAt;
     this.groupOf = groupAt < 0 ? undefined : (entry) => this.#groupOf(entry);
@@ -37,7 +39,7 @@ export class EntryCounts implements Counter {
 
   /** Returns false if the value has to be read. With `isFirst`, the walk meets no other entry of the document. */
   takeEntry(entry: Row, isFirst: boolean): boolean {
-    if (!(this.#groupAt < 0 ? isFirst : isOnlyEntry(entry))) return false;
+    if (!(this.#groupAt < 0 ? isFirst : this.#countsEachEntry || isOnlyEntry(entry))) return false;
     const value = this.#groupAt < 0 ? MISSING : this.#groupOf(entry)?.value;
     if (value !== undefined) this.#add(value, 1);
     return value !== undefined;
@@ -56,9 +58,8 @@ export class EntryCounts implements Counter {
   }
 
   #add(group: string, count: number): void {
-    const { totals } = this.#found.sink;
-    if (totals === null) this.#found.matchCount += count;
-    else if (group !== MISSING) totals.addCount(group, count);
+    this.#found.matchCount += count;
+    if (group !== MISSING) this.#found.sink.totals!.addCount(group, count);
   }
 
   #groupOf({ keyMemory, keyStart, keyEnd }: KeyPlace): Group | null {

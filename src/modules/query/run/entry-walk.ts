@@ -12,7 +12,7 @@
  */
 import { assert } from "../../../core/assert.ts";
 import { byteString, compareWithString } from "../../../core/bytes/bytes.ts";
-import type { IndexDefinition } from "../../../indexing/definition.ts";
+import type { Field, IndexDefinition } from "../../../indexing/definition.ts";
 import {
   HEAD_BYTES,
   isLaterEntry,
@@ -23,7 +23,7 @@ import {
 } from "../../../indexing/entry-format.ts";
 import type { QueriedDocument } from "../../../indexing/json-document.ts";
 import { BATCH_KEYS_MAX, KeyBatch, type QueriedRows } from "../../../indexing/key-batch.ts";
-import type { MergeScan, QueryStep, RangeScan, Scope, Sink } from "../../../indexing/query-types.ts";
+import type { MergeScan, Part, QueryStep, RangeScan, Scope } from "../../../indexing/query-types.ts";
 import {
   Budget,
   keyOf,
@@ -34,7 +34,9 @@ import {
   type Walk,
   walkStep,
 } from "../../../indexing/rows.ts";
+import { cutValue, endOfValue } from "../../../indexing/value-format.ts";
 import { firstEntryOf, isInScope, type Test, takesHighest, testOf } from "../language/filter.ts";
+import { isSameField } from "../language/where.ts";
 import { coveringOf, placeIn } from "../plan/covering.ts";
 import { meetsTextsOnce, termBytesOf } from "../text/posting-lists.ts";
 import { EntryCounts } from "./entry-counts.ts";
@@ -83,6 +85,7 @@ export class EntryWalk {
   readonly #scan: RangeScan | MergeScan;
   readonly #found: StepMatches;
   readonly #counts: EntryCounts | null;
+  readonly #countsEachEntry: boolean;
   /** Null if the walk needs no field of an entry. */
   readonly #document: EntryDocument | null;
   /** The tests of the conditions that the ranges do not prove; null if there are none. */
@@ -118,7 +121,8 @@ export class EntryWalk {
     const { held, onEntries, onValues, hasOrder } = coveringOf(scan, index);
     const { sink, sorted } = found;
     const places = sink.fields.map((field) => placeIn(held, field));
-    const hasFields = !places.includes(-1) && (!addsNumbers(step.sink) || listsNumbers(index, held[places[0]!]!));
+    const parts = step.sink.kind === "totals" ? step.sink.parts : [];
+    const hasFields = !places.includes(-1) && parts.every((part) => isToldByEntries(part, index, held));
     this.#onEntries = onEntries.length === 0 ? null : testOf({ kind: "all", of: onEntries });
     this.#onValues = onValues.length === 0 ? null : testOf({ kind: "all", of: onValues });
     this.#hasOrder = hasOrder || sorted === null;
@@ -126,9 +130,13 @@ export class EntryWalk {
     const readsEntries =
       onEntries.length > 0 || (hasOrder && sorted !== null) || (this.#takesEntries && places.length > 0);
     this.#document = readsEntries ? new EntryDocument(held) : null;
-    const isCount = found.isTotal && step.sink.kind === "totals" && step.sink.aggregate.function === "count";
+    const isCount =
+      found.isTotal &&
+      parts.every((part) => part.function === "count" && part.bins === null) &&
+      sink.fields.every(({ type }, at) => places[at] === places[0] && type === sink.fields[0]!.type);
+    this.#countsEachEntry = step.countsEachEntry === true;
     const countsAll = isCount && this.#takesEntries && onEntries.length === 0 && sorted === null;
-    this.#counts = countsAll ? new EntryCounts(found, places[0] ?? -1) : null;
+    this.#counts = countsAll ? new EntryCounts(found, places[0] ?? -1, this.#countsEachEntry) : null;
     this.#entriesPerHit = onValues.length === 0 || scan.marks ? 1 : 4;
     const words = scan.walked.find(({ field }) => field.type === "searchable");
     this.#termBytes = words === undefined ? 0 : termBytesOf(words.intervals ?? []);
@@ -282,7 +290,18 @@ export class EntryWalk {
     const document = found.documentOf(version);
     if (document === null || !(sortKeys === null ? found.matches(document) : (this.#onValues?.(document) ?? true)))
       return;
-    if (isFirst || this.#isFirstEntry(document, key)) found.addDocument(document, key, version);
+    if (this.#countsEachEntry) this.#countOwnGroup(document, key);
+    else if (isFirst || this.#isFirstEntry(document, key)) found.addDocument(document, key, version);
+  }
+
+  /** The entry ends with the value of its group, which may be cut. A stale entry has none of the document's values. */
+  #countOwnGroup(document: QueriedDocument, { bytes, positionStart, start }: KeySlice): void {
+    const values = byteString(bytes, positionStart, start);
+    let groupStart = 0;
+    for (let left = this.#scan.walked.length; left > 1; left--) groupStart = endOfValue(values, groupStart);
+    const { fields, totals } = this.#found.sink;
+    const own = values.slice(groupStart);
+    for (const value of document.valuesOf(fields[0]!)) if (cutValue(value) === own) return totals!.addCount(value, 1);
   }
 
   /** A document with several entries is taken only at the first that the walk meets. A stale entry is never that. */
@@ -294,9 +313,15 @@ export class EntryWalk {
   }
 }
 
-/** A sum counts the repeats of a number, which a minimum and a group ignore. Its field is the first of its sink. */
-function addsNumbers(sink: Sink): boolean {
-  return sink.kind === "totals" && (sink.aggregate.function === "sum" || sink.aggregate.function === "average");
+/**
+ * Whether an only entry, which holds the fields of a part, tells all that its document adds. A sum counts the repeats
+ * of a number. Two fields whose paths may share an array may have their values in different elements.
+ */
+function isToldByEntries(part: Part, index: IndexDefinition, held: readonly Field[]): boolean {
+  if (part.function === "count") return true;
+  const { field, by } = part;
+  if (by !== null && !isSameField(field, by) && (!index.listsMissing || field.path[0] === by.path[0])) return false;
+  return part.function === "min" || part.function === "max" || listsNumbers(index, held[placeIn(held, field)]!);
 }
 
 /** A copy of the key and the expiry. */

@@ -29,7 +29,7 @@ export interface Page {
   readonly covered: readonly Covered[];
   /** The number of all matches, if the query wants totals. */
   readonly matchCount: number;
-  /** Null unless its aggregate reads fields. */
+  /** Null unless its parts read fields. */
   readonly totals: Totals | null;
 }
 
@@ -82,13 +82,16 @@ export class Gathered {
   constructor(request: Request) {
     const { wanted } = request;
     this.request = request;
-    this.#totals =
-      wanted.kind === "totals" && fieldsOf(wanted.aggregate).length > 0 ? new Totals(wanted.aggregate) : null;
+    this.#totals = wanted.kind === "totals" && fieldsOf(wanted.parts).length > 0 ? new Totals(wanted.parts) : null;
   }
 
   /** With the hit that the page has no room for. */
   get hitCount(): number {
     return this.skippedCount + this.hits.length + Number(this.before !== null);
+  }
+
+  get groupBytes(): number {
+    return this.#totals?.byteCount ?? 0;
   }
 
   /** Counts hits that follow all gathered ones, and come before all others. */

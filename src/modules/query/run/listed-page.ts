@@ -72,7 +72,7 @@ export function* listedPage(source: PostingLists, shards: readonly number[], req
   if (isInOrder && !areSorted && found.members.length > UNSORTED_CANDIDATES_MAX) return null;
   const reading = candidateScan(scan, lists, scan.sorted ?? (isInOrder && !areSorted ? scan.walked : []), areSorted);
   const gathered = new Gathered(request);
-  const isPlainCount = wanted.kind === "totals" && fieldsOf(wanted.aggregate).length === 0;
+  const isPlainCount = wanted.kind === "totals" && fieldsOf(wanted.parts).length === 0;
   const isIndexOnly = areReliable && isPlainCount && !isInOrder && scan.sorted === null && reading.unlisted === null;
   const unread = isIndexOnly ? found.members.filter((one) => !found.isProven(one)) : found.members;
   gathered.matchCount += found.members.length - unread.length;
@@ -121,6 +121,7 @@ function* readBatches(
       const answers = yield queues.map(({ shard, list }) => ({
         shard,
         step: { ...stepOf({ ...scan, list }, request, gathered.hitCount), from, ...(before !== null && { before }) },
+        groupBytes: gathered.groupBytes,
       }));
       gathered.add(answers, null);
       queues = queues.flatMap(({ shard, list }, at) => {

@@ -19,10 +19,11 @@ import {
   takesHighest,
   testOf,
 } from "../language/filter.ts";
+import { countedBy } from "../language/parts.ts";
 import { isSameField } from "../language/where.ts";
 import { type KeySlice, type StepSink, sinkFor } from "./sinks.ts";
 
-/** Testing so many conditions costs about as much as parsing a document. */
+/** Testing so many conditions, or adding to so many parts, costs about as much as parsing a document. */
 const CONDITIONS_PER_PARSE = 8;
 /** The work for an entry, and for a candidate: its entry and its value. */
 export const ENTRY_WORK = 1;
@@ -63,9 +64,10 @@ export class StepMatches {
     this.sink = sinkFor(rows, step, scan.sorted !== null, this.budget);
     this.#roomCount = sink.kind === "page" ? sink.roomCount : Number.POSITIVE_INFINITY;
     this.isTotal = sink.kind === "totals" && after === null && before === null;
-    this.weight = 1 + conditionCount(scan.filter) / CONDITIONS_PER_PARSE;
+    const furtherParts = sink.kind === "totals" ? sink.parts.length - 1 : 0;
+    this.weight = 1 + (conditionCount(scan.filter) + furtherParts) / CONDITIONS_PER_PARSE;
     this.#workPerByte = hasSearch(scan.filter) ? 1 / SEARCHED_BYTES_PER_LOOK_UP : 0;
-    const by = sink.kind === "totals" && sink.aggregate.function === "count" ? sink.aggregate.by : null;
+    const by = countedBy(sink);
     const isGrouped = ({ field, exceptTag }: OrderField): boolean =>
       exceptTag === undefined && field.type === by?.type && isSameField(field, by);
     this.sorted = this.isTotal && scan.sorted?.every(isGrouped) === true ? null : scan.sorted;
@@ -103,14 +105,14 @@ export class StepMatches {
   /** Takes a document that matches, unless the order leaves it out. `start` goes before the values of that order. */
   addDocument(document: QueriedDocument, key: KeySlice, version: Version, start = ""): void {
     const values = this.sortKeysOf(document);
-    if (values !== null && this.add(start + values, key, version)) this.sink.totals?.addDocument(document);
+    if (values !== null && this.add(start + values, key, version)) this.sink.totals?.addDocument(document, key);
   }
 
   /** Takes a match whose value is not read. `document` is null if the sink needs no field. */
   addEntry(values: string, key: KeySlice, entry: Version, document: QueriedDocument | null): void {
     this.#work = ENTRY_WORK;
     this.wastedCount += ENTRY_WORK;
-    if (this.add(values, key, entry, true)) this.sink.totals?.addDocument(document!);
+    if (this.add(values, key, entry, true)) this.sink.totals?.addDocument(document!, key);
   }
 
   /** The values that go before the key in the position of a document; null if the order leaves it out. */

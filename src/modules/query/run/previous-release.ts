@@ -2,13 +2,14 @@
  * Translates the steps of queries, and their answers, to and from the form of 0.11.0. Members exchange that form until
  * the feature `querySteps` is agreed, so this file goes with the next release. Any thread.
  */
+import { assert } from "../../../core/assert.ts";
 import type { Field } from "../../../indexing/definition.ts";
 import { numberIn } from "../../../indexing/entry-format.ts";
 import type {
-  Aggregate,
   CandidateScan,
   MergeScan,
   OrderField,
+  Part,
   PostingScan,
   QueryAnswer,
   QueryStep,
@@ -18,6 +19,7 @@ import type {
 } from "../../../indexing/query-types.ts";
 import type { Range } from "../../../indexing/rows.ts";
 import { EVERYTHING } from "../language/filter.ts";
+import { countedBy, lonePart } from "../language/parts.ts";
 import { Totals } from "../totals/totals.ts";
 import { CANDIDATE_WORK } from "./matches.ts";
 
@@ -40,7 +42,7 @@ interface OldStep extends Pick<QueryStep, "from" | "after" | "before" | "visitsM
     readonly merge?: Pick<MergeScan, "starts" | "isLastField"> & { readonly fieldCount?: number };
     readonly grouping?: { readonly field: Field; readonly at: number };
   };
-  readonly aggregate?: Aggregate;
+  readonly aggregate?: Part;
   readonly listing?: Pick<PostingScan, "gives" | "termBytes">;
   readonly candidates?: Pick<CandidateScan, "list" | "unlisted"> & { readonly arePlaced: boolean };
   /** 0 in a step for totals. */
@@ -55,8 +57,9 @@ interface OldAnswer extends Omit<QueryAnswer, "examinedCount"> {
 }
 
 export function oldStep({ scope, scan, sink, from, after, before, visitsMax, past }: QueryStep): OldStep {
-  const aggregate = sink.kind === "totals" ? sink.aggregate : undefined;
-  const by = aggregate?.function === "count" ? aggregate.by : null;
+  const aggregate = sink.kind === "totals" ? lonePart(sink.parts) : undefined;
+  assert(aggregate !== null, "totals of several parts or with bins wait for the feature");
+  const by = countedBy(sink);
   const walk = scan.kind === "ranges" || scan.kind === "merge" ? scan : undefined;
   const plan = {
     ...scope,
@@ -94,15 +97,13 @@ export function newStep(given: object): QueryStep {
   const old = given as OldStep;
   const { plan, aggregate, limit, keysOnly, from, after, before, visitsMax, past } = old;
   const { prefixes, excluded = null, hashFields = null, isReverse, isBackward = false, grouping } = plan;
-  const totals = {
-    kind: "totals",
-    aggregate: aggregate ?? { function: "count", by: grouping?.field ?? null },
-  } as const;
+  const part = aggregate ?? ({ function: "count", by: grouping?.field ?? null } as const);
+  const totals = { kind: "totals", parts: [{ ...part, bins: null, top: null }] } as const;
   return {
     scope: { prefixes, excluded, hidesOthers: false, hashFields, isReverse, isBackward },
     scan: newScan(old),
     sink: limit === 0 ? totals : { kind: "page", limit, roomCount: limit, keysOnly },
-    ...{ from, after, before, visitsMax, wasteMax: Number.POSITIVE_INFINITY, past },
+    ...{ from, after, before, visitsMax, wasteMax: Number.POSITIVE_INFINITY, past, countsEachEntry: false },
   };
 }
 
@@ -129,7 +130,7 @@ export function oldAnswer(answer: QueryAnswer, step: QueryStep): OldAnswer {
   counts.add(totals!);
   return {
     ...rest,
-    groups: counts.results().map(([value, json]) => [value, Number(json)]),
+    groups: counts.counts(),
   };
 }
 
@@ -154,6 +155,5 @@ export function newAnswer(given: object, step: QueryStep): QueryAnswer {
 
 /** Null unless the step counts groups. */
 function countsOf({ sink }: QueryStep): Totals | null {
-  const countsGroups = sink.kind === "totals" && sink.aggregate.function === "count" && sink.aggregate.by !== null;
-  return countsGroups ? new Totals(sink.aggregate) : null;
+  return sink.kind === "totals" && countedBy(sink) !== null ? new Totals(sink.parts) : null;
 }

@@ -3,7 +3,7 @@ import { assert, unreachable } from "../../../core/assert.ts";
 import { byteString, bytesOfString } from "../../../core/bytes/bytes.ts";
 import { LentPage, type PageBuffer } from "../../../core/bytes/page-buffer.ts";
 import type { IndexDefinition } from "../../../indexing/definition.ts";
-import { HAS_STALE, HAS_WIDE } from "../../../indexing/entry-format.ts";
+import { HAS_STALE, HAS_WIDE, mistypedMark, partWith } from "../../../indexing/entry-format.ts";
 import type { QueriedRows } from "../../../indexing/key-batch.ts";
 import type {
   Hit,
@@ -14,7 +14,10 @@ import type {
   ShardStep,
   StepAnswer,
 } from "../../../indexing/query-types.ts";
-import type { Range } from "../../../indexing/rows.ts";
+import { type Range, rangeOfPrefix } from "../../../indexing/rows.ts";
+import { countedBy } from "../language/parts.ts";
+import { conjunctsOf } from "../language/where.ts";
+import { coveringOf, placeIn } from "../plan/covering.ts";
 import { scanPostings } from "../text/posting-lists.ts";
 import { scanCandidates } from "./candidate-scan.ts";
 import { EntryWalk, type ScannedIndex } from "./entry-walk.ts";
@@ -46,6 +49,8 @@ function answerOf(rows: QueriedRows, step: QueryStep, index: IndexDefinition | n
   }
   const hasMistyped = beginsWalk && scan.mistyped.some(({ range }) => hasEntries(rows, range));
   if ((hasWide || hasMistyped) && sink.kind === "page") step = { ...step, sink: { ...sink, skipCount: 0 } };
+  if (beginsWalk && (step.countsEachEntry ?? mayCountEachEntry(rows, step, index!)))
+    step = { ...step, countsEachEntry: true };
   let found = new StepMatches(rows, step, scan);
   let reached = runScan(rows, step, scan, found, index && { index, trusts: () => trustsEntries(rows, step, index) });
   // The winners of a sort may be too long for one step. A step that reads each value at once can end anywhere.
@@ -65,7 +70,27 @@ function answerOf(rows: QueriedRows, step: QueryStep, index: IndexDefinition | n
     hasRepeats: found.hasRepeats,
     hasNulls: reached === null && nulls !== undefined && hasEntries(rows, nulls),
   };
-  return found.sink.totals === null ? answer : { ...answer, totals: found.sink.totals.pack() };
+  if (found.sink.totals === null) return answer;
+  return { ...answer, countsEachEntry: step.countsEachEntry === true, totals: found.sink.totals.pack() };
+}
+
+/**
+ * Whether the scan of a lone count meets exactly one entry for each group of each match. It has one value of each
+ * earlier field, and all values of the last one. A mistyped document has values without an entry.
+ */
+function mayCountEachEntry(rows: QueriedRows, step: QueryStep, index: IndexDefinition): boolean {
+  const { scan, sink, after, before } = step;
+  const by = countedBy(sink);
+  if (by === null || scan.kind !== "ranges" || !scan.isExact || scan.sorted !== null || (after ?? before) !== null)
+    return false;
+  const at = partWith(index, scan.head).fields.length - 1;
+  return (
+    placeIn(coveringOf(scan, index).held, by) === at &&
+    conjunctsOf(scan.filter).length === at &&
+    scan.walked.slice(0, at).every(({ intervals }) => intervals?.length === 1 && intervals[0]!.isPoint) &&
+    trustsEntries(rows, step, index) &&
+    !hasEntries(rows, rangeOfPrefix(scan.head + mistypedMark(at)))
+  );
 }
 
 /** Returns the `from` of the next step, or null at the end. */
@@ -107,8 +132,7 @@ export function startOf({ scan, from, after }: ShardStep["step"]): string | null
 function trustsEntries(rows: QueriedRows, { scope, scan, sink, past }: QueryStep, index: IndexDefinition): boolean {
   if (past?.hidden !== undefined || scope.hashFields !== null) return false;
   if (index.marksStale) return !hasMark(rows, scan.head + HAS_STALE);
-  const countsGroups = sink.kind === "totals" && sink.aggregate.function === "count" && sink.aggregate.by !== null;
-  return countsGroups && index.listsStrays === true && "isExact" in scan && scan.isExact;
+  return countedBy(sink) !== null && index.listsStrays === true && "isExact" in scan && scan.isExact;
 }
 
 function hasMark(rows: QueriedRows, key: string): boolean {

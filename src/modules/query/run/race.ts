@@ -35,7 +35,7 @@ export interface Round {
   readonly steps: readonly ShardStep[];
   /** For each step. */
   readonly wasteMax: number;
-  /** The plans that have begun. Each keeps a page, and together they keep so many bytes of posting lists. */
+  /** The plans that have begun. Each keeps a page, and together they keep so many bytes of posting lists and groups. */
   readonly runCount: number;
   readonly listedBytes: number;
 }
@@ -118,7 +118,8 @@ function* heat(plans: readonly Plan[], query: Query, shards: readonly number[], 
       // Repeats may begin in any step. So a plan at most doubles its waste while the others stand by.
       const alone = Math.max(firstWasteMax(runners.length > 1), runner.wastedCount);
       const allowed = other === undefined ? alone : leadOver(other.wastedCount) - runner.wastedCount;
-      const { runCount, listedBytes } = spent;
+      const { runCount } = spent;
+      const listedBytes = runners.reduce((sum, one) => sum + groupBytesOf(one), spent.listedBytes);
       const reply = yield { plan, steps, wasteMax: Math.ceil(allowed / steps.length), runCount, listedBytes };
       const failure = reply instanceof EnvelopeError ? reply : take(runner, reply, spent);
       const isFirst = plan === plans[0];
@@ -144,6 +145,10 @@ function take(runner: Runner, answers: readonly (QueryAnswer | Unready)[], spent
   const unready = answers.find(isUnready);
   if (unready === undefined) runner.next = runner.rounds.next(answers as readonly QueryAnswer[]);
   return unready;
+}
+
+function groupBytesOf({ next }: Runner): number {
+  return next?.done === false ? (next.value[0]?.groupBytes ?? 0) : 0;
 }
 
 function leadOver(wastedCount: number): number {

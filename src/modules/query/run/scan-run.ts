@@ -16,6 +16,8 @@ interface Scanning {
   readonly from: string | null;
   /** So many gathered hits come before all that it can still find. */
   readonly earlierCount: number;
+  /** As its first step has decided. */
+  readonly countsEachEntry?: boolean | undefined;
 }
 
 /** `earlierCount` of the gathered hits come before all of the scan. */
@@ -39,13 +41,15 @@ export function* runScan(
   let before = own(gathered.before);
   while (open.length > 0) {
     const skips = open.length === 1 && maySkip(open[0]!, gathered);
-    const answers = yield open.map(({ shard, scan, from, earlierCount }) => ({
+    const answers = yield open.map(({ shard, scan, from, earlierCount, countsEachEntry }) => ({
       shard,
       step: {
         ...stepOf(scan, request, gathered.hitCount, earlierCount, skips),
         from,
         ...(before !== null && { before }),
+        ...(countsEachEntry && { countsEachEntry }),
       },
+      groupBytes: gathered.groupBytes,
     }));
     if (skips) gathered.skip(answers[0]!.matchCount - answers[0]!.hits.length);
     gathered.add(answers, shown);
@@ -95,10 +99,11 @@ function maySkip({ scan, earlierCount }: Scanning, { request: { wanted }, before
   return isSkipped && scan.sorted === null && before === null && earlierCount === hitCount;
 }
 
-function nextScans(last: Scanning, { matchCount, reached, hasWide, hasMistyped }: QueryAnswer): Scanning[] {
+function nextScans(last: Scanning, answer: QueryAnswer): Scanning[] {
+  const { matchCount, reached, hasWide, hasMistyped, countsEachEntry } = answer;
   const { scan } = last;
   const earlierCount = last.earlierCount + (scan.sorted === null ? matchCount : 0);
-  const next = reached === null ? [] : [{ ...last, from: reached, earlierCount }];
+  const next = reached === null ? [] : [{ ...last, from: reached, earlierCount, countsEachEntry }];
   if (scan.kind === "keys" || scan.walked.length === 0) return next;
   const wide = hasWide ? [wideScan(scan, sortedFieldsOf(scan))] : [];
   const mistyped = hasMistyped ? scan.mistyped.map(({ range, sorted }) => scanAside(scan, range, sorted)) : [];

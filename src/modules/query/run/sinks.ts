@@ -9,10 +9,11 @@ import { willCopy } from "../../../core/read-meter.ts";
 import type { Field } from "../../../indexing/definition.ts";
 import { hitValue } from "../../../indexing/hash-document.ts";
 import { BATCH_KEYS_MAX, KeyBatch, type QueriedRows } from "../../../indexing/key-batch.ts";
-import type { Aggregate, Hit, PageSink, QueryStep, StepAnswer } from "../../../indexing/query-types.ts";
+import type { Hit, PageSink, Part, QueryStep, StepAnswer } from "../../../indexing/query-types.ts";
 import type { Budget, Version } from "../../../indexing/rows.ts";
 import { WHOLE_BYTES_MAX } from "../../../indexing/value-format.ts";
 import { comesBefore } from "../language/filter.ts";
+import { extremeOf } from "../language/parts.ts";
 import { isSameField } from "../language/where.ts";
 import { needsValues } from "../plan/covering.ts";
 import { fieldsOf, Totals } from "../totals/totals.ts";
@@ -75,7 +76,7 @@ export function sinkFor(rows: QueriedRows, step: QueryStep, isSorted: boolean, b
     case "page":
       return new (isSorted ? TopK : OrderedPage)(rows, step, sink, budget);
     case "totals":
-      return new TotalsOfStep(step, sink.aggregate, budget);
+      return new TotalsOfStep(step, sink.parts, budget);
     default:
       return unreachable(sink);
   }
@@ -91,10 +92,10 @@ class TotalsOfStep implements StepSink {
   isComplete = false;
   readonly #budget: Budget;
 
-  constructor(step: QueryStep, aggregate: Aggregate, budget: Budget) {
-    this.fields = fieldsOf(aggregate);
-    this.totals = this.fields.length === 0 ? null : new Totals(aggregate);
-    this.limit = meetsBestFirst(step, aggregate) ? 1 : Number.POSITIVE_INFINITY;
+  constructor(step: QueryStep, parts: readonly Part[], budget: Budget) {
+    this.fields = fieldsOf(parts);
+    this.totals = this.fields.length === 0 ? null : new Totals(parts);
+    this.limit = meetsBestFirst(step) ? 1 : Number.POSITIVE_INFINITY;
     this.#budget = budget;
   }
 
@@ -115,14 +116,14 @@ class TotalsOfStep implements StepSink {
 
 /**
  * Whether the scan is in the order of the field of a minimum or maximum. Under a condition on that field it is not: the
- * order takes only the elements of an array that meet the condition, and the aggregate takes all.
+ * order takes only the elements of an array that meet the condition, and the total takes all.
  */
-function meetsBestFirst({ scope, scan }: QueryStep, aggregate: Aggregate): boolean {
-  if (scan.kind !== "ranges" || scan.sorted !== null || scope.isBackward || aggregate.by !== null) return false;
-  if (aggregate.function !== "min" && aggregate.function !== "max") return false;
+function meetsBestFirst({ scope, scan, sink }: QueryStep): boolean {
+  const extreme = extremeOf(sink);
+  if (extreme === null || scan.kind !== "ranges" || scan.sorted !== null || scope.isBackward) return false;
   const first = scan.walked.find(({ intervals }) => intervals?.length !== 1 || !intervals[0]!.isPoint);
-  if (first?.intervals !== null || first.absent !== null || first.field.type !== aggregate.field.type) return false;
-  return scope.isReverse === (aggregate.function === "max") && isSameField(first.field, aggregate.field);
+  if (first?.intervals !== null || first.absent !== null || first.field.type !== extreme.field.type) return false;
+  return scope.isReverse === extreme.isReverse && isSameField(first.field, extreme.field);
 }
 
 abstract class HitSink {

@@ -30,7 +30,7 @@ const ENTRIES_PER_WASTE = 16;
 const PIECE_BYTES_MAX = 256 * 1024;
 /** Without ranks, a long list may prove needless beside a short one. So it begins with a short step. */
 const FIRST_SHARE = 1 / 8;
-const COUNT = { kind: "totals", aggregate: { function: "count", by: null } } as const;
+const COUNT = { kind: "totals", parts: [{ function: "count", by: null, bins: null, top: null }] } as const;
 /** One for the thread. */
 const WRITER = new ListWriter();
 

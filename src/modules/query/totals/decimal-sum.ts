@@ -24,13 +24,25 @@ const LONG_UNITS = new RegExp(`^-?\\d{1,${2 * PLACES_MAX + 20}}$`);
 const SHORT_POWERS = Float64Array.from({ length: SHORT_PLACES_MAX + 1 }, (_, places) => Number(`1e${places}`));
 const LONG_POWERS = new Map<number, bigint>();
 
+/** JSON.stringify writes a double with an exponent from here on, and with at most so many digits. */
+const [EXPONENT_FROM, DOUBLE_DIGITS_MAX] = [1e21, 17];
+
+/**
+ * The integers of a sum: all are safe, or some are large doubles, or some are bigints. That depends on their values and
+ * not on their notation, which an entry lacks. The numbers travel in the answer of a step. 0.11.0 always sends 0.
+ */
+export const Integers = { doubles: 0, safe: 1, bigints: 2 } as const;
+export type Integers = (typeof Integers)[keyof typeof Integers];
+
 export class DecimalSum {
+  integers: Integers = Integers.safe;
   /** The sum consists of a short and a long part. The short one is always a safe integer. */
   #short = 0;
   #shortPlaces = 0;
   #long = 0n;
   #longPlaces = 0;
 
+  /** It is 0 exactly if all added numbers are integers. */
   get places(): number {
     return Math.max(this.#shortPlaces, this.#longPlaces);
   }
@@ -54,11 +66,12 @@ export class DecimalSum {
       else if (byte === POINT) pointAt = at;
       else break;
     }
-    const places = pointAt < 0 ? 0 : at - pointAt - 1;
+    let places = pointAt < 0 ? 0 : at - pointAt - 1;
     const hasExponent = at < json.length && (json[at]! | LOWER_CASE) === LETTER_E;
-    if (!hasExponent && units <= Number.MAX_SAFE_INTEGER && places <= SHORT_PLACES_MAX)
-      this.#addShort(isNegative ? 0 - units : units, places);
-    else this.addText(byteString(json, start, hasExponent ? valueEnd(json, start) : at));
+    if (hasExponent || units > Number.MAX_SAFE_INTEGER || places > SHORT_PLACES_MAX)
+      return this.addText(byteString(json, start, hasExponent ? valueEnd(json, start) : at));
+    for (; places > 0 && json[--at] === ZERO; places--) units /= 10;
+    this.#addShort(isNegative ? 0 - units : units, places);
   }
 
   /** Adds a valid JSON number. Throws TOO_LARGE. */
@@ -76,6 +89,13 @@ export class DecimalSum {
         `a sum takes no number with digits beyond ${PLACES_MAX} places from the point`,
       );
     this.#addLong(BigInt(sign + digits.slice(first, end)), end - pointAt);
+    const size = end > pointAt ? 0 : Math.abs(Number(json));
+    if (size <= Number.MAX_SAFE_INTEGER) return;
+    this.addIntegers(size >= EXPONENT_FROM && end - first <= DOUBLE_DIGITS_MAX ? Integers.doubles : Integers.bigints);
+  }
+
+  addIntegers(integers: Integers): void {
+    if (this.integers === Integers.safe || integers === Integers.bigints) this.integers = integers;
   }
 
   /** Adds the `units` and `places` of another sum. */
@@ -91,6 +111,16 @@ export class DecimalSum {
     const pointAt = digits.length - places;
     const fraction = digits.slice(pointAt, endOfDigits(digits));
     return `${units < 0 ? "-" : ""}${digits.slice(0, pointAt)}${fraction && "."}${fraction}`;
+  }
+
+  /** Positive if this sum is the higher one. */
+  protected compareSum(other: DecimalSum): number {
+    const { units, places } = this;
+    const { units: otherUnits, places: otherPlaces } = other;
+    if (places === otherPlaces) return units > otherUnits ? 1 : units < otherUnits ? -1 : 0;
+    // Rounding keeps the order, so only a tie needs all digits.
+    const rounded = this.dividedBy(1) - other.dividedBy(1);
+    return rounded || Number(shifted(BigInt(units), otherPlaces) - shifted(BigInt(otherUnits), places));
   }
 
   /** The double that is nearest to the exact quotient. */

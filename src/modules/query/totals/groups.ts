@@ -1,17 +1,13 @@
-/** Forms groups by the values of a field (value-format.ts), in a step or in a query. Any thread. */
+/** Forms groups by the values of a field (value-format.ts) or by their bins, in a step or in a query. Any thread. */
+import { unreachable } from "../../../core/assert.ts";
 import { ByteWriter } from "../../../core/bytes/byte-writer.ts";
 import { byteString, bytesOfString, copyBytes, writeLatin1 } from "../../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../../core/errors.ts";
-import { willCopy } from "../../../core/read-meter.ts";
 import type { Field } from "../../../indexing/definition.ts";
 import { isDecoded, type QueriedDocument } from "../../../indexing/json-document.ts";
-import { OBJECT, WHOLE_BYTES_MAX } from "../../../indexing/value-format.ts";
+import type { Bins } from "../../../indexing/query-types.ts";
+import { OBJECT, TAGS, WHOLE_BYTES_MAX } from "../../../indexing/value-format.ts";
+import { calendarOf, instantOf } from "./calendar.ts";
 
-const GROUPS_MAX = 10_000;
-/** The values of all groups together. */
-export const GROUP_BYTES_MAX = 1024 * 1024;
-/** A group in an answer, besides its value. */
-const OVERHEAD_BYTES = 16;
 const HASH_FACTOR = 131;
 const OBJECT_TAG = OBJECT.charCodeAt(0);
 
@@ -25,8 +21,51 @@ export function readOnlyValue(document: QueriedDocument, field: Field): number {
   return ONLY_VALUE[0] === OBJECT_TAG ? -1 : length;
 }
 
+export interface Binning {
+  /** Groups sort as their bins do. Null if the value is of the wrong kind. */
+  groupOf(value: string): string | null;
+  /** The JSON by which a result shows a group. */
+  keyOf(group: string): string;
+}
+
+export function binningOf(bins: Bins): Binning {
+  switch (bins.kind) {
+    case "numbers":
+      return rangeBinning(bins, (value) => (value[0] === TAGS.number ? value : null));
+    case "dates":
+      return rangeBinning(bins, instantOf);
+    case "periods":
+      return calendarOf(bins);
+    default:
+      return unreachable(bins);
+  }
+}
+
+/** The group of a range is the number of bounds up to it, in two bytes. */
+function rangeBinning<Bound extends string | number>(
+  { bounds, keys }: { readonly bounds: readonly Bound[]; readonly keys: readonly string[] },
+  read: (value: string) => Bound | null,
+): Binning {
+  const shown = ["null", ...keys];
+  const groups = shown.map((_, count) => String.fromCharCode(count >>> 8, count & 0xff));
+  return {
+    groupOf(value) {
+      const own = read(value);
+      if (own === null) return null;
+      let count = 0;
+      for (let end = bounds.length; count < end; ) {
+        const middle = (count + end) >>> 1;
+        if (bounds[middle]! <= own) count = middle + 1;
+        else end = middle;
+      }
+      return groups[count]!;
+    },
+    keyOf: (group) => shown[groups.indexOf(group)]!,
+  };
+}
+
 /** The value of the group is at [start, end) of its table's `values`. */
-interface Place<State> {
+export interface Place<State> {
   readonly start: number;
   readonly end: number;
   readonly state: State;
@@ -34,15 +73,15 @@ interface Place<State> {
 
 /**
  * Keeps a state for each group. It finds a group by the bytes of its value, so that a step makes no string for a row.
- * All methods that may add a group throw TOO_LARGE.
+ * All methods that may add a group throw what `newState` throws.
  */
 export class GroupTable<State> {
-  readonly #newState: () => State;
+  readonly #newState: (valueBytes: number) => State;
   readonly #values = new ByteWriter();
   /** The key is the hash of the value. If another value has taken that, it is the value itself. */
   readonly #places = new Map<number | string, Place<State>>();
 
-  constructor(newState: () => State) {
+  constructor(newState: (valueBytes: number) => State) {
     this.#newState = newState;
   }
 
@@ -54,9 +93,19 @@ export class GroupTable<State> {
     return this.#places.values();
   }
 
-  /** The values as byte strings, with their states. */
-  list(): (readonly [value: string, state: State])[] {
-    return Array.from(this.places(), ({ start, end, state }) => [byteString(this.values, start, end), state]);
+  valueOf({ start, end }: Place<State>): string {
+    return byteString(this.values, start, end);
+  }
+
+  /** Negative if the first group has the lower value. */
+  compare(one: Place<State>, other: Place<State>): number {
+    const { values } = this;
+    const length = Math.min(one.end - one.start, other.end - other.start);
+    for (let at = 0; at < length; at++) {
+      const difference = values[one.start + at]! - values[other.start + at]!;
+      if (difference !== 0) return difference;
+    }
+    return one.end - one.start - (other.end - other.start);
   }
 
   at(value: string): State {
@@ -75,19 +124,6 @@ export class GroupTable<State> {
     return this.#places.get(value)?.state ?? this.#add(value, bytes, start, end);
   }
 
-  /** The group of a usual document. Null if `groupsOf` has to be asked. */
-  onlyGroupOf(document: QueriedDocument, field: Field): State | null {
-    const length = readOnlyValue(document, field);
-    return length < 0 ? null : this.atBytes(ONLY_VALUE, 0, length);
-  }
-
-  /** A document belongs to one group for each of its distinct scalars. */
-  groupsOf(document: QueriedDocument, field: Field): ReadonlySet<State> {
-    const groups = new Set<State>();
-    for (const value of document.valuesOf(field)) if (value !== OBJECT) groups.add(this.at(value));
-    return groups;
-  }
-
   #hasValue(place: Place<State>, bytes: Uint8Array, start: number, end: number): boolean {
     const { values } = this;
     if (place.end - place.start !== end - start) return false;
@@ -96,14 +132,8 @@ export class GroupTable<State> {
   }
 
   #add(key: number | string, bytes: Uint8Array, start: number, end: number): State {
-    const byteCount = this.#values.length + end - start;
-    if (this.#places.size === GROUPS_MAX || byteCount > GROUP_BYTES_MAX)
-      throw new EnvelopeError(
-        "TOO_LARGE",
-        `a query has at most ${GROUPS_MAX} groups, whose values have at most ${GROUP_BYTES_MAX} bytes; narrow the query`,
-      );
-    willCopy(end - start + OVERHEAD_BYTES, byteCount);
-    const place = { start: this.#values.reserve(end - start), end: byteCount, state: this.#newState() };
+    const state = this.#newState(end - start);
+    const place = { start: this.#values.reserve(end - start), end: this.#values.length, state };
     copyBytes(bytes, start, end, this.values, place.start);
     this.#places.set(key, place);
     return place.state;

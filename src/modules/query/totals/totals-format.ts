@@ -4,9 +4,11 @@
  *
  *   u32 length, group    the value of the group (value-format.ts); empty without `by`
  *   u32 length, text     sum: its units in decimal digits if they are long; min, max: the value, if there is one
- *   f64 units            sum: its units if there is no text
+ *   f64 units            sum: its units if there is no text, and else its `Integers` (decimal-sum.ts)
  *   u32 size             sum: the places of its units; min, max: the length of the longest value
  *   u64 count            sum: the numbers that were added; count: the documents
+ *
+ * A u32 NEXT_PART stands between the totals of two parts. A count without groups has none: it is the step's matches.
  */
 import type { ByteReader } from "../../../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../../../core/bytes/byte-writer.ts";
@@ -14,8 +16,9 @@ import { byteString, copyBytes } from "../../../core/bytes/bytes.ts";
 
 /** A total besides its group and its text. */
 export const TOTAL_FIXED_BYTES = 28;
+export const NEXT_PART = 0xffff_ffff;
 
-/** The part of an aggregate that some matches have in one group. One object serves all totals of an answer. */
+/** The share of a total that some matches have in one group. One object serves all totals of an answer. */
 export class Total {
   /** The value of the group is at [start, end) of some memory. */
   start = 0;
@@ -44,9 +47,10 @@ export class Total {
     into.u64(this.count);
   }
 
-  /** The value of the group stays in the reader's memory. Throws the reader's error. */
-  read(from: ByteReader): void {
+  /** The value of the group stays in the reader's memory. Returns false at NEXT_PART. Throws the reader's error. */
+  read(from: ByteReader): boolean {
     const groupBytes = from.u32();
+    if (groupBytes === NEXT_PART) return false;
     this.start = from.skip(groupBytes);
     this.end = this.start + groupBytes;
     const textBytes = from.u32();
@@ -57,5 +61,6 @@ export class Total {
       from.u32(),
       from.u64(),
     );
+    return true;
   }
 }

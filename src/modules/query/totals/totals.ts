@@ -1,119 +1,99 @@
 /**
- * The counts, sums, minima and maxima of an aggregate, in a step or in a query. Neither a result nor an error depends
- * on how the matches are divided among steps. Any thread.
+ * The parts of totals, in a step or in a query. Neither a result nor whether there is an error depends on how the
+ * matches are divided among steps. Any thread.
  */
-import { assert, unreachable } from "../../../core/assert.ts";
+import { assert } from "../../../core/assert.ts";
 import { ByteReader } from "../../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../core/bytes/byte-writer.ts";
-import { byteString, compareWithString } from "../../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../../core/errors.ts";
+import { byteString } from "../../../core/bytes/bytes.ts";
+import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { willCopy } from "../../../core/read-meter.ts";
-import type { Field } from "../../../indexing/definition.ts";
-import { JsonDocument, type NumberSink, type QueriedDocument } from "../../../indexing/json-document.ts";
-import type { Aggregate } from "../../../indexing/query-types.ts";
-import { jsonOfValue, OBJECT, passDecimal, TAGS } from "../../../indexing/value-format.ts";
-import { DecimalSum, isPossibleSum } from "./decimal-sum.ts";
-import { GROUP_BYTES_MAX, GroupTable, ONLY_VALUE, readOnlyValue } from "./groups.ts";
-import { Total, TOTAL_FIXED_BYTES } from "./totals-format.ts";
+import { quotedKey } from "../../../core/text/shown-bytes.ts";
+import { type Field, pathText } from "../../../indexing/definition.ts";
+import { JsonDocument, type QueriedDocument } from "../../../indexing/json-document.ts";
+import type { Part } from "../../../indexing/query-types.ts";
+import type { Version } from "../../../indexing/rows.ts";
+import { jsonOfValue, OBJECT } from "../../../indexing/value-format.ts";
+import { type Binning, binningOf, GroupTable, ONLY_VALUE, type Place, readOnlyValue } from "./groups.ts";
+import { newTally, type Tally, UnfitValue } from "./tallies.ts";
+import { NEXT_PART, Total, TOTAL_FIXED_BYTES } from "./totals-format.ts";
 
-/** The one group of an aggregate without `by`. No value is empty. */
+/** The groups of a part without `top`, and the bytes of their values, and of the longest ones that they compare. */
+const GROUPS_MAX = 10_000;
+const GROUP_BYTES_MAX = 1024 * 1024;
+/** The memory of all parts of a query. */
+const MEMORY_BYTES_MAX = 64 * 1024 * 1024;
+/** A group besides its value, in memory and in an answer. */
+const GROUP_MEMORY_BYTES = 192;
+const GROUP_ANSWER_BYTES = 16;
+/** The one group of a part without `by`. No value is empty. */
 const ALL = "";
-const NUMBER_TAG = TAGS.number.charCodeAt(0);
 const WRITER_BYTES_KEPT = 128 * 1024;
+const NO_DATE = "no date; store a Date, a string such as 2027-01-09T10:30:00Z, or milliseconds since 1970";
+const NO_NUMBER = "no number, so it lies in no range; store a number, or import it with --types";
 // One of each for the thread.
 const WRITER = new ByteWriter();
 const TOTAL = new Total();
 
-/** The total of one group. Adding throws TOO_LARGE. */
-interface Tally {
-  /** The length of the longest value that it has compared. Unlike that of the best one, it never falls. */
-  readonly longestBytes: number;
-  addDocument(document: QueriedDocument): void;
-  add(total: Total): void;
-  describe(into: Total): void;
-  json(): string;
+/** JSON, in the order of the groups or highest first. A part without groups has no values, and one result. */
+export interface PartResult {
+  readonly values: readonly string[] | null;
+  readonly results: readonly string[];
 }
 
-function newTally(aggregate: Aggregate): Tally {
-  switch (aggregate.function) {
-    case "count":
-      return new Count();
-    case "sum":
-      return new Sum(aggregate.field);
-    case "average":
-      return new Average(aggregate.field);
-    case "min":
-    case "max":
-      return new Extreme(aggregate.field, aggregate.function === "max" ? 1 : -1);
-    default:
-      return unreachable(aggregate);
+/** The fields that the parts read from each match. Plain counts have none, and need no `Totals`. */
+export function fieldsOf<Name>(parts: readonly Part<Name>[]): readonly Name[] {
+  const fields: Name[] = [];
+  for (const part of parts) {
+    if (part.function !== "count") fields.push(part.field);
+    if (part.by !== null) fields.push(part.by);
   }
-}
-
-/** The fields that an aggregate reads from each match. A plain count has none, and needs no `Totals`. */
-export function fieldsOf(aggregate: Aggregate): readonly Field[] {
-  const own = aggregate.function === "count" ? [] : [aggregate.field];
-  return aggregate.by === null ? own : [...own, aggregate.by];
+  return fields;
 }
 
 export class Totals {
-  readonly #aggregate: Aggregate;
-  readonly #table: GroupTable<Tally>;
-  /** Null with `by`. */
-  readonly #all: Tally | null;
-  /** The sum of `longestBytes` over all groups. */
-  #byteCount = 0;
+  /** The memory of all groups. */
+  byteCount = 0;
+  /** Null for a plain count. */
+  readonly #all: readonly (PartTotals | null)[];
+  readonly #reading: readonly PartTotals[];
 
-  constructor(aggregate: Aggregate) {
-    this.#aggregate = aggregate;
-    this.#table = new GroupTable(() => newTally(aggregate));
-    this.#all = aggregate.by === null ? this.#table.at(ALL) : null;
+  constructor(parts: readonly Part[]) {
+    this.#all = parts.map((part) =>
+      part.function === "count" && part.by === null ? null : new PartTotals(part, this),
+    );
+    this.#reading = this.#all.filter((part) => part !== null);
   }
 
-  /** Throws TOO_LARGE. */
-  addDocument(document: QueriedDocument): void {
-    const { by } = this.#aggregate;
-    const only = this.#all ?? this.#table.onlyGroupOf(document, by!);
-    if (only !== null) {
-      const { longestBytes } = only;
-      only.addDocument(document);
-      return this.#charge(only.longestBytes - longestBytes);
+  /** An error names the key, so the user must be allowed to read it. Throws TOO_LARGE and INVALID_ARGUMENT. */
+  addDocument(document: QueriedDocument, key: Pick<Version, "bytes" | "start" | "end">): void {
+    try {
+      for (let at = 0; at < this.#reading.length; at++) this.#reading[at]!.addDocument(document);
+    } catch (cause) {
+      if (!(cause instanceof UnfitValue)) throw cause;
+      const shown = quotedKey(key.bytes.subarray(key.start, key.end));
+      throw invalidArgument(`in the key ${shown}, ${pathText(cause.field.path)} is ${cause.problem}`);
     }
-    const groups = this.#table.groupsOf(document, by!);
-    if (groups.size === 0) return;
-    // The field is read once, however many groups the document has.
-    const own = newTally(this.#aggregate);
-    own.addDocument(document);
-    own.describe(TOTAL);
-    for (const tally of groups) this.#addTo(tally, TOTAL);
   }
 
-  /** Counts documents that have not been read. Throws TOO_LARGE. */
+  /** Counts documents that have not been read. All parts with groups count by the same field. Throws TOO_LARGE. */
   addCount(group: string, count: number): void {
-    assert(this.#aggregate.function === "count", "only a count needs no values");
-    TOTAL.set("", 0, 0, count);
-    this.#table.at(group).add(TOTAL);
+    for (const part of this.#reading) part.addCount(group, count);
   }
 
   /** Adds the answer of a step. Throws TOO_LARGE and PROTOCOL. */
   add(packed: Uint8Array): void {
     const from = new ByteReader("PROTOCOL", "the totals of a step").over(packed);
-    while (from.remaining > 0) {
-      TOTAL.read(from);
-      this.#addTo(this.#all ?? this.#table.atBytes(packed, TOTAL.start, TOTAL.end), TOTAL);
-    }
+    for (const part of this.#reading) while (from.remaining > 0 && TOTAL.read(from)) part.add(packed, TOTAL);
+    if (from.remaining > 0) throw new EnvelopeError("PROTOCOL", "a step has answered with too many parts");
   }
 
   /** The answer of a step. Throws BeyondReservation. */
   pack(): Uint8Array {
     try {
-      for (const { start, end, state } of this.#table.places()) {
-        state.describe(TOTAL);
-        TOTAL.start = start;
-        TOTAL.end = end;
-        // The value of a minimum or maximum has been announced already.
-        willCopy(TOTAL_FIXED_BYTES + Math.max(0, TOTAL.text.length - state.longestBytes), WRITER.length);
-        TOTAL.write(this.#table.values, WRITER);
+      for (const part of this.#reading) {
+        if (part !== this.#reading[0]) WRITER.u32(NEXT_PART);
+        part.write(WRITER);
       }
       return WRITER.copy();
     } finally {
@@ -121,160 +101,171 @@ export class Totals {
     }
   }
 
-  /** The JSON of each group's result, in the order of the groups. Without `by` there is one. Throws TOO_LARGE. */
-  results(): (readonly [group: string, json: string])[] {
-    const sorted = this.#table.list().sort(([one], [other]) => (one < other ? -1 : 1));
-    return sorted.map(([group, tally]) => [group, tally.json()]);
+  /** The result of each part. Throws TOO_LARGE. */
+  results(matchCount: number): readonly PartResult[] {
+    return this.#all.map((part) => part?.result() ?? countResult(matchCount));
+  }
+
+  /** The groups of a lone count, as values. */
+  counts(): (readonly [value: string, count: number])[] {
+    return this.#reading[0]!.groups().map(([value, tally]) => [value, Number(tally.json())]);
+  }
+}
+
+export function countResult(matchCount: number): PartResult {
+  return { values: null, results: [String(matchCount)] };
+}
+
+class PartTotals {
+  readonly #part: Part;
+  readonly #memory: Pick<Totals, "byteCount">;
+  readonly #binning: Binning | null;
+  readonly #table: GroupTable<Tally>;
+  /** Null with `by`. */
+  readonly #all: Tally | null;
+  #groupCount = 0;
+  /** The sums over all groups of the length of their value, and of `longestBytes`. */
+  #valueBytes = 0;
+  #longestBytes = 0;
+
+  constructor(part: Part, memory: Pick<Totals, "byteCount">) {
+    this.#part = part;
+    this.#memory = memory;
+    this.#binning = part.bins && binningOf(part.bins);
+    this.#table = new GroupTable((valueBytes) => this.#newGroup(valueBytes));
+    this.#all = part.by === null ? this.#table.at(ALL) : null;
+  }
+
+  /** If the field and `by` pass through the same array, each element belongs to its own groups. */
+  addDocument(document: QueriedDocument): void {
+    const part = this.#part;
+    if (part.function === "count" || part.by === null || !(document instanceof JsonDocument))
+      this.#addElement(document);
+    else document.eachElement(part.field.path, part.by.path, this.#addElement);
+  }
+
+  addCount(group: string, count: number): void {
+    assert(this.#part.function === "count" && this.#binning === null, "only a count by values needs no document");
+    TOTAL.set("", 0, 0, count);
+    this.#table.at(group).add(TOTAL);
+  }
+
+  /** `groups` is the memory of the group's value. */
+  add(groups: Uint8Array, total: Total): void {
+    this.#addTo(this.#all ?? this.#table.atBytes(groups, total.start, total.end), total);
+  }
+
+  write(into: ByteWriter): void {
+    for (const { start, end, state } of this.#table.places()) {
+      state.describe(TOTAL);
+      TOTAL.start = start;
+      TOTAL.end = end;
+      // The value of a minimum or maximum has been announced already.
+      willCopy(TOTAL_FIXED_BYTES + Math.max(0, TOTAL.text.length - state.longestBytes), into.length);
+      TOTAL.write(this.#table.values, into);
+    }
+  }
+
+  /** The groups of the result, in its order. */
+  groups(): (readonly [value: string, tally: Tally])[] {
+    const table = this.#table;
+    const { top } = this.#part;
+    const precedes = (one: Place<Tally>, other: Place<Tally>): number =>
+      (top === null ? 0 : other.state.compare(one.state)) || table.compare(one, other);
+    return firstOf(table.places(), top ?? GROUPS_MAX, precedes).map((place) => [table.valueOf(place), place.state]);
+  }
+
+  result(): PartResult {
+    if (this.#all !== null) return { values: null, results: [this.#all.json()] };
+    const groups = this.groups();
+    return {
+      values: groups.map(([value]) => this.#binning?.keyOf(value) ?? jsonOfValue(value)),
+      results: groups.map(([, tally]) => tally.json()),
+    };
+  }
+
+  readonly #addElement = (document: QueriedDocument): void => {
+    const only = this.#all ?? this.#onlyGroupOf(document);
+    if (only !== null) {
+      const { longestBytes } = only;
+      only.addDocument(document);
+      return this.#chargeLongest(only.longestBytes - longestBytes);
+    }
+    // A document belongs to one group for each of its distinct scalars or bins.
+    const groups = new Set<Tally>();
+    for (const value of document.valuesOf(this.#part.by!))
+      if (value !== OBJECT || this.#binning !== null) groups.add(this.#groupOf(value));
+    if (groups.size === 0) return;
+    // The field is read once, however many groups the document has.
+    const own = newTally(this.#part);
+    own.addDocument(document);
+    own.describe(TOTAL);
+    for (const tally of groups) this.#addTo(tally, TOTAL);
+  };
+
+  /** Null unless the document is a usual one, with one short scalar. */
+  #onlyGroupOf(document: QueriedDocument): Tally | null {
+    const length = readOnlyValue(document, this.#part.by!);
+    if (length < 0) return null;
+    if (this.#binning === null) return this.#table.atBytes(ONLY_VALUE, 0, length);
+    return this.#groupOf(byteString(ONLY_VALUE, 0, length));
+  }
+
+  #groupOf(value: string): Tally {
+    const { by, bins } = this.#part;
+    const group = this.#binning === null ? value : this.#binning.groupOf(value);
+    if (group === null) throw new UnfitValue(by as Field, bins!.kind === "numbers" ? NO_NUMBER : NO_DATE);
+    return this.#table.at(group);
   }
 
   #addTo(tally: Tally, total: Total): void {
     const { longestBytes } = tally;
     tally.add(total);
-    this.#charge(tally.longestBytes - longestBytes);
+    this.#chargeLongest(tally.longestBytes - longestBytes);
   }
 
-  #charge(byteCount: number): void {
+  #newGroup(valueBytes: number): Tally {
+    this.#valueBytes += valueBytes;
+    if (this.#part.top === null && (++this.#groupCount > GROUPS_MAX || this.#valueBytes > GROUP_BYTES_MAX))
+      throw new EnvelopeError(
+        "TOO_LARGE",
+        `a total has at most ${GROUPS_MAX} groups, whose values have at most ${GROUP_BYTES_MAX} bytes; narrow the query, or give top`,
+      );
+    this.#charge(valueBytes + GROUP_MEMORY_BYTES);
+    willCopy(valueBytes + GROUP_ANSWER_BYTES, this.#valueBytes);
+    return newTally(this.#part);
+  }
+
+  #chargeLongest(byteCount: number): void {
     if (byteCount === 0) return;
-    this.#byteCount += byteCount;
-    if (this.#byteCount > GROUP_BYTES_MAX)
+    this.#longestBytes += byteCount;
+    if (this.#part.top === null && this.#longestBytes > GROUP_BYTES_MAX)
       throw new EnvelopeError(
         "TOO_LARGE",
         `min and max compare at most ${GROUP_BYTES_MAX} bytes in the longest values of all groups; narrow the query`,
       );
-    willCopy(byteCount, this.#byteCount);
+    this.#charge(byteCount);
+    willCopy(byteCount, this.#longestBytes);
+  }
+
+  #charge(byteCount: number): void {
+    this.#memory.byteCount += byteCount;
+    if (this.#memory.byteCount > MEMORY_BYTES_MAX)
+      throw new EnvelopeError(
+        "TOO_LARGE",
+        `the groups of all parts take at most ${MEMORY_BYTES_MAX} bytes, each ${GROUP_MEMORY_BYTES} besides its value; narrow the query`,
+      );
   }
 }
 
-class Count implements Tally {
-  readonly longestBytes = 0;
-  #count = 0;
-
-  addDocument(): void {
-    this.#count += 1;
+/** The first items in an order. It sorts whenever it has twice as many as it needs, and drops those behind the best. */
+function firstOf<Item>(items: Iterable<Item>, count: number, compare: (one: Item, other: Item) => number): Item[] {
+  const kept: Item[] = [];
+  let last: Item | undefined;
+  for (const item of items) {
+    if ((last !== undefined && compare(item, last) > 0) || kept.push(item) < 2 * count) continue;
+    kept.sort(compare).length = count;
+    last = kept[count - 1];
   }
-
-  add({ count }: Total): void {
-    this.#count += count;
-  }
-
-  describe(into: Total): void {
-    into.set("", 0, 0, this.#count);
-  }
-
-  json(): string {
-    return String(this.#count);
-  }
-}
-
-class Sum extends DecimalSum implements Tally, NumberSink {
-  protected count = 0;
-  readonly #field: Field;
-
-  constructor(field: Field) {
-    super();
-    this.#field = field;
-  }
-
-  get longestBytes(): number {
-    return 0;
-  }
-
-  addDocument(document: QueriedDocument): void {
-    if (document instanceof JsonDocument) return document.passNumbers(this.#field, this);
-    const length = readOnlyValue(document, this.#field);
-    if (length > 0 && ONLY_VALUE[0] === NUMBER_TAG && passDecimal(ONLY_VALUE, length, this)) return;
-    for (const value of document.valuesOf(this.#field)) {
-      if (value[0] !== TAGS.number) continue;
-      this.count += 1;
-      this.addText(jsonOfValue(value));
-    }
-  }
-
-  /** Returns false for a number that has to be added as text. */
-  takeDecimal(units: number, places: number): boolean {
-    if (!isPossibleSum(units, places)) return false;
-    this.count += 1;
-    this.addUnits(units, places);
-    return true;
-  }
-
-  takeNumber(json: Uint8Array, start: number): void {
-    this.count += 1;
-    this.addJson(json, start);
-  }
-
-  add({ text, units, size, count }: Total): void {
-    if (!isPossibleSum(text || units, size))
-      throw new EnvelopeError("PROTOCOL", "a step has answered with an invalid sum");
-    this.count += count;
-    this.addUnits(text === "" ? units : BigInt(text), size);
-  }
-
-  describe(into: Total): void {
-    const { units, places, count } = this;
-    if (typeof units === "number") into.set("", units, places, count);
-    else into.set(String(units), 0, places, count);
-  }
-
-  json(): string {
-    const json = this.text();
-    checkFinite(Number(json));
-    return json;
-  }
-}
-
-class Average extends Sum {
-  override json(): string {
-    if (this.count === 0) return "null";
-    const average = this.dividedBy(this.count);
-    checkFinite(average);
-    // Without an exponent, some clients would take a rounded number for an exact integer.
-    return Math.abs(average) > Number.MAX_SAFE_INTEGER ? average.toExponential() : String(average);
-  }
-}
-
-/** Clients parse a result into a double, so they would get infinity, null or an error of their parser. */
-function checkFinite(result: number): void {
-  if (!Number.isFinite(result)) throw new EnvelopeError("TOO_LARGE", "the result is beyond the range of a double");
-}
-
-/** A minimum or maximum. */
-class Extreme implements Tally {
-  longestBytes = 0;
-  readonly #field: Field;
-  /** 1 if a higher value is better, and −1 if a lower one is. */
-  readonly #direction: number;
-  /** Empty until there is a value. */
-  #best = "";
-
-  constructor(field: Field, direction: number) {
-    this.#field = field;
-    this.#direction = direction;
-  }
-
-  addDocument(document: QueriedDocument): void {
-    const length = readOnlyValue(document, this.#field);
-    if (length < 0) {
-      for (const value of document.valuesOf(this.#field)) if (value !== OBJECT) this.#take(value, value.length);
-    } else if (this.#best === "" || this.#direction * compareWithString(ONLY_VALUE, 0, length, this.#best) > 0)
-      this.#best = byteString(ONLY_VALUE, 0, length);
-    this.longestBytes = Math.max(this.longestBytes, length);
-  }
-
-  add({ text, size }: Total): void {
-    if (text !== "") this.#take(text, size);
-  }
-
-  describe(into: Total): void {
-    into.set(this.#best, 0, this.longestBytes, 0);
-  }
-
-  json(): string {
-    return this.#best === "" ? "null" : jsonOfValue(this.#best);
-  }
-
-  #take(value: string, byteCount: number): void {
-    this.longestBytes = Math.max(this.longestBytes, byteCount);
-    if (this.#best === "" || (this.#direction > 0 ? value > this.#best : value < this.#best)) this.#best = value;
-  }
+  return kept.sort(compare).slice(0, count);
 }
