@@ -17,6 +17,7 @@ import { load } from "./clients/loader.ts";
 import { MoveClients } from "./clients/move-clients.ts";
 import { startPipeliners } from "./clients/pipeliner.ts";
 import { QuorumClients } from "./clients/quorum-clients.ts";
+import { openSavings, SAVINGS } from "./clients/savings.ts";
 import { StateClients } from "./clients/state-clients.ts";
 import { CollectionClients } from "./collections/collection-clients.ts";
 import type { Divergence } from "./faults/divergence.ts";
@@ -35,6 +36,7 @@ const EVERYTHING = {
   hasLongStalls: false,
   quorumClientCount: 3,
   hasDoubter: true,
+  savings: null as { readonly placement: "single" | "spread"; readonly moves: boolean } | null,
   hasChronicle: true,
   hasLoader: true,
   hasWatches: true,
@@ -58,6 +60,7 @@ const NO_TASKS: ClientMix = {
   hasLongStalls: false,
   quorumClientCount: 0,
   hasDoubter: false,
+  savings: null,
   hasChronicle: false,
   hasLoader: false,
   hasWatches: false,
@@ -88,6 +91,8 @@ export function clientMixOf(seed: number, weather: Weather, scenario: Scenario):
     branchBucket: branchBucketOf(seed),
     quorumClientCount: scenario === "quorum" || scenario === "moves" ? 6 : seed % 29 === 0 ? 2 : 0,
     hasDoubter: weather === "transfers" && seed % 5 === 3,
+    savings:
+      weather === "transfers" ? { placement: seed % 2 === 0 ? "single" : "spread", moves: seed % 3 === 1 } : null,
     // It reads a little ahead of the present, which moves the time of its shards and so lets keys expire early.
     hasChronicle: seed % 5 === 4 && scenario !== "expiries",
     hasLoader: seed % 5 === 1,
@@ -209,5 +214,7 @@ export function startClientMix(mix: ClientMix, scenario: Scenario, world: Client
   if (mix.hasJobs) tasks.start("jobs", [new JobClients(tasks, nodes).setUp()]);
   if (mix.hasMoves) tasks.start("moves", new MoveClients(tasks, ...movedBucketsOf(mix)).tasks());
   if (mix.hasMoveWorkload) tasks.start("moveWorkload", [runMoveWorkloads(tasks)]);
+  if (mix.savings !== null) openSavings(tasks, mix.savings.placement);
+  if (mix.savings?.moves) tasks.start("moves", new MoveClients(tasks, [SAVINGS], []).tasks());
   return { books, quorum, collections };
 }

@@ -4,6 +4,7 @@ export const WORK = [
   "transfers",
   "commits in one step",
   "backups",
+  "audits by queries",
   "scripts",
   "moments",
   "loads",

@@ -56,7 +56,9 @@ test("all kinds of client do work in one encrypted cluster, and it breaks no pro
     expect({ seed, violations }).toEqual({ seed, violations: [] });
     // Buckets move only in the weather `growth`, and evict keys only in `caches`. Faults stay only in `lasting`.
     // Transfers of snapshots are interrupted on purpose only in `members`. Only `indexes` takes turns as a worker does.
+    // Only `transfers` has savings accounts.
     const elsewhere = ["moves", "evictions", "writes under lasting faults", "resumed snapshots", "reads during syncs"];
+    elsewhere.push("audits by queries");
     idle = Object.keys(work).filter((kind) => work[kind] === 0 && !elsewhere.includes(kind));
   }
   expect(idle).toEqual([]);
