@@ -125,6 +125,19 @@ test.each([0, 100])("a few documents with long arrays, after %d without, cost no
   expect(pageWith([rows], [withTags, withStatus], options).work).toBeLessThanOrEqual(5 * best.work + 500);
 });
 
+test.each([
+  ["evenly", (n) => n % 4, 52],
+  ["in one shard", (n) => (n < 50 ? 0 : n % 4), 61],
+  ["mostly in one shard", (n) => (n < 13 ? 0 : n < 30 ? 1 + (n % 3) : n % 4), 53],
+])("four shards read only their shares of a page that lies %s", (_, shardOf, examined) => {
+  const indexes = INDEXES.slice(0, 1);
+  const shards = Array.from({ length: 4 }, () => new MemoryRows(indexes));
+  for (let at = 0; at < 400; at++) shards[shardOf(at)].put(`k${at}`, { tenant: 1, at });
+  const page = pageWith(shards, indexes, { where: { tenant: 1 }, orderBy: "at", limit: 20 });
+  expect(page.keys).toEqual(Array.from({ length: 20 }, (_, at) => `k${at}`));
+  expect(page.examined).toBeLessThanOrEqual(examined);
+});
+
 test("the keys that a user may not read decide neither the winner nor the examined values", () => {
   const indexes = INDEXES.filter(({ name }) => name === "tenant" || name === "status");
   const outcomes = [0, 3000].map((foreignCount) => {

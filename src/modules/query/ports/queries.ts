@@ -16,6 +16,7 @@ import { sentOptions } from "../language/sent-options.ts";
 import { explanationOf } from "../plan/plan-text.ts";
 import { type PlannedQuery, planQuery } from "../plan/planner.ts";
 import { type Answered, fingerprintOf, type Reply, type Round, race } from "../run/race.ts";
+import { OWN_WRITES } from "../run/scan-run.ts";
 import { countResult, fieldsOf, type PartResult } from "../totals/totals.ts";
 import { atOneMoment, type Reading } from "./one-moment.ts";
 import { type Begun, relayPage, type SentQuery } from "./relayed-page.ts";
@@ -32,8 +33,6 @@ import {
 
 export type { SentQuery };
 
-/** The writes of a transaction take part in its queries like a last shard with this number. */
-const OWN_WRITES = -1;
 const UNFINISHED_UPGRADE =
   "the upgrade of the cluster is unfinished; until every member runs this release, totals have one part, without ranges, periods or top";
 

@@ -51,17 +51,27 @@ export function stepOf(
   hitCount = 0,
   earlierCount = 0,
   skips = false,
+  shardCount = 1,
 ): ShardStep["step"] {
   if (wanted.kind === "totals") return { scope, scan, sink: wanted, from: null, after, before: null };
   const { limit, keysOnly } = wanted;
   const sink = {
     kind: "page",
-    limit: Math.max(1, limit + 1 - earlierCount),
+    limit: shareOf(Math.max(1, limit + 1 - earlierCount), shardCount),
     roomCount: limit + 1 - hitCount,
     keysOnly,
     skipCount: skips ? Math.max(0, limit - 1 - earlierCount) : 0,
   } as const;
   return { scope, scan, sink, from: null, after, before: until === null ? null : nextTo(until, scope.isReverse) };
+}
+
+/**
+ * The hits to ask of one of several shards. Keys are spread by their hashes, so a shard rarely has more of them than
+ * the mean plus three standard deviations. If it does, it takes a further step.
+ */
+function shareOf(hitCount: number, shardCount: number): number {
+  const mean = hitCount / shardCount;
+  return Math.min(hitCount, Math.ceil(mean + 3 * Math.sqrt(mean * (1 - 1 / shardCount))) + 1);
 }
 
 /** Whether the position comes after the end of the page. */

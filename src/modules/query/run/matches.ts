@@ -142,7 +142,11 @@ export class StepMatches {
     const position =
       this.#scan.sorted === null || this.isTotal ? "" : values + byteString(key.bytes, key.start, key.end);
     if (after !== null && this.#compare(position, key, after) <= 0) return false;
-    if (before !== null && this.#compare(position, key, before) >= 0) return false;
+    if (before !== null && this.#compare(position, key, before) >= 0) {
+      // In the order of the scan, all later matches are beyond the bound too.
+      if (this.#scan.sorted === null) this.budget.left = 0;
+      return false;
+    }
     if (++this.matchCount <= this.#roomCount) this.wastedCount -= this.#work;
     if (this.matchCount > this.sink.skipCount) this.sink.add(position, key, version, isEntry);
     return true;

@@ -9,6 +9,9 @@ import { sortedFieldsOf, type Walk } from "../plan/sources.ts";
 import { type Covered, type Gathered, stepOf } from "./gathered.ts";
 import { MergedOrder } from "./merged-order.ts";
 
+/** The writes of a transaction take part in its queries like a last shard with this number. */
+export const OWN_WRITES = -1;
+
 /** A scan that is under way in one shard. */
 interface Scanning {
   readonly shard: number;
@@ -39,12 +42,14 @@ export function* runScan(
     !comesBefore(from.slice(scan.head.length), before, request.scope.isReverse);
   let open: readonly Scanning[] = shards.map((shard) => ({ shard, scan, from: null, earlierCount }));
   let before = own(gathered.before);
-  while (open.length > 0) {
+  // The first round of a walk in order asks each shard only for its share of the page.
+  let shardCount = scan.sorted === null ? shards.length - Number(shards.includes(OWN_WRITES)) : 1;
+  for (; open.length > 0; shardCount = 1) {
     const skips = open.length === 1 && maySkip(open[0]!, gathered);
     const answers = yield open.map(({ shard, scan, from, earlierCount, countsEachEntry }) => ({
       shard,
       step: {
-        ...stepOf(scan, request, gathered.hitCount, earlierCount, skips),
+        ...stepOf(scan, request, gathered.hitCount, earlierCount, skips, shardCount),
         from,
         ...(before !== null && { before }),
         ...(countsEachEntry && { countsEachEntry }),
