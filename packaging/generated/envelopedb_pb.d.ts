@@ -2318,6 +2318,100 @@ export declare type AggregateResponse = Message<"envelopedb.v1.AggregateResponse
 export declare const AggregateResponseSchema: GenMessage<AggregateResponse>;
 
 /**
+ * @generated from message envelopedb.v1.TotalsRequest
+ */
+export declare type TotalsRequest = Message<"envelopedb.v1.TotalsRequest"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * The next four fields are those of FindRequest.
+   *
+   * @generated from field: string where = 2;
+   */
+  where: string;
+
+  /**
+   * @generated from field: repeated bytes prefixes = 3;
+   */
+  prefixes: Uint8Array[];
+
+  /**
+   * @generated from field: string index = 4;
+   */
+  index: string;
+
+  /**
+   * @generated from field: bool scan = 5;
+   */
+  scan: boolean;
+
+  /**
+   * JSON: the parts by their names, such as {"all":{"count":true},"best":{"sum":"items.n","by":"items.sku","top":10}}.
+   *
+   * @generated from field: string parts = 6;
+   */
+  parts: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.TotalsRequest.
+ * Use `create(TotalsRequestSchema)` to create a new message.
+ */
+export declare const TotalsRequestSchema: GenMessage<TotalsRequest>;
+
+/**
+ * @generated from message envelopedb.v1.TotalResult
+ */
+export declare type TotalResult = Message<"envelopedb.v1.TotalResult"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The next two fields are those of AggregateResponse. The value of a range is its lower bound, and null for the first.
+   *
+   * @generated from field: string result = 2;
+   */
+  result: string;
+
+  /**
+   * @generated from field: repeated envelopedb.v1.GroupResult groups = 3;
+   */
+  groups: GroupResult[];
+};
+
+/**
+ * Describes the message envelopedb.v1.TotalResult.
+ * Use `create(TotalResultSchema)` to create a new message.
+ */
+export declare const TotalResultSchema: GenMessage<TotalResult>;
+
+/**
+ * @generated from message envelopedb.v1.TotalsResponse
+ */
+export declare type TotalsResponse = Message<"envelopedb.v1.TotalsResponse"> & {
+  /**
+   * @generated from field: repeated envelopedb.v1.TotalResult parts = 1;
+   */
+  parts: TotalResult[];
+
+  /**
+   * @generated from field: string index = 2;
+   */
+  index: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.TotalsResponse.
+ * Use `create(TotalsResponseSchema)` to create a new message.
+ */
+export declare const TotalsResponseSchema: GenMessage<TotalsResponse>;
+
+/**
  * @generated from message envelopedb.v1.NearestRequest
  */
 export declare type NearestRequest = Message<"envelopedb.v1.NearestRequest"> & {
@@ -2961,6 +3055,16 @@ export declare const Database: GenService<{
     methodKind: "unary";
     input: typeof AggregateRequestSchema;
     output: typeof AggregateResponseSchema;
+  },
+  /**
+   * Several counts, sums, averages, minima and maxima of the matches, in one pass and at one moment.
+   *
+   * @generated from rpc envelopedb.v1.Database.Totals
+   */
+  totals: {
+    methodKind: "unary";
+    input: typeof TotalsRequestSchema;
+    output: typeof TotalsResponseSchema;
   },
   /**
    * The values whose vectors are nearest to a given one, the nearest first.

@@ -39,7 +39,7 @@ function knownParameters({ shape }: z.ZodObject, query: string): object {
 }
 
 export async function bodyOf(
-  { body: schema, carriesValues, exactField, method, access }: Route,
+  { body: schema, carriesValues, exactFields = [], method, access }: Route,
   exchange: Exchange,
 ): Promise<unknown> {
   if (method === "GET") return undefined;
@@ -51,7 +51,7 @@ export async function bodyOf(
   if (bytes.length > 0 && !/^application\/(?:[\w.-]+\+)?json\s*(?:;|$)/i.test(type)) {
     throw new HttpError(415, "INVALID_ARGUMENT", "send the body with Content-Type: application/json");
   }
-  return validated(schema ?? NO_FIELDS, bytes.length === 0 ? {} : parsed(bytes, exactField), "field");
+  return validated(schema ?? NO_FIELDS, bytes.length === 0 ? {} : parsed(bytes, exactFields), "field");
 }
 
 const NO_FIELDS = z.strictObject({});
@@ -74,13 +74,15 @@ export function tooManyFields(): HttpError {
 }
 
 /** The parser's message is not passed on, because it may quote a password. */
-function parsed(bytes: Uint8Array, exactField?: string): unknown {
+function parsed(bytes: Uint8Array, exactFields: readonly string[]): unknown {
   if (!isUtf8(bytes)) throw badRequest("the body is not UTF-8");
   checkJsonFields(bytes);
   try {
     const body = JSON.parse(text(bytes));
-    if (exactField === undefined || body?.[exactField] === undefined) return body;
-    return { ...body, [exactField]: (parseExact(text(bytes)) as Record<string, unknown>)[exactField] };
+    const given = exactFields.filter((name) => body?.[name] !== undefined);
+    const exact = given.length > 0 ? (parseExact(text(bytes)) as Record<string, unknown>) : {};
+    for (const name of given) body[name] = exact[name];
+    return body;
   } catch (cause) {
     if (cause instanceof SyntaxError || cause instanceof RangeError) throw badRequest("the body is not valid JSON");
     throw cause;

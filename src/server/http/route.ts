@@ -40,8 +40,8 @@ interface RouteFacts {
   readonly body?: z.ZodType;
   /** Whether the JSON body contains values, and may be as large as one. */
   readonly carriesValues?: boolean;
-  /** A field of the JSON body whose numbers keep their digits (core/text/exact-json.ts). */
-  readonly exactField?: string;
+  /** The fields of the JSON body whose numbers keep their digits (core/text/exact-json.ts). */
+  readonly exactFields?: readonly string[];
   /** The JSON of the reply, or of each item of a stream. */
   readonly reply?: z.ZodType;
   /** The content type, if it is not JSON. */

@@ -57,6 +57,15 @@ test("REST creates, lists, verifies and drops indexes, and answers queries", asy
     { value: true, result: 5 },
   ]);
   expect((await aggregate({ function: "median" })).status).toBe(400);
+  const parts =
+    '{"all":{"count":true},"__proto__":{"max":"n","by":"odd","top":1},"low":{"sum":"n","by":{"field":"n","ranges":[2,9007199254740993]}}}';
+  const totals = (given: string) => ask(`POST ${BUCKET}/totals`, `{"scan":true,"parts":${given}}`, JSON_TYPE);
+  expect((await totals(parts)).text).toStartWith(
+    '{"parts":{"all":{"result":10},"__proto__":{"groups":[{"value":true,"result":9}]},' +
+      '"low":{"groups":[{"value":null,"result":1},{"value":2,"result":44}]}},"index":',
+  );
+  for (const bad of ["{}", "null", "[]", '{"a":{"count":true,"top":1}}']) expect((await totals(bad)).status).toBe(400);
+  expect((await ask(`POST ${BUCKET}/totals`, {})).status).toBe(400);
   const near = '{"field":"at","vector":[4.0,1e-30],"k":1,"keysOnly":true,"prefix":"k","where":{"n":{"gt":4.0}}}';
   expect((await ask(`POST ${BUCKET}/nearest`, near, JSON_TYPE)).json.hits).toEqual([
     { key: "k5", expiresAtMs: null, distance: 1 },
@@ -69,6 +78,7 @@ test("REST creates, lists, verifies and drops indexes, and answers queries", asy
   expect((await exact("9007199254740992")).json.entries).toEqual([]);
   expect((await ask(`POST ${BUCKET}/count-by`, { field: "n", scan: true })).text).toContain(":9007199254740993,");
   expect((await aggregate({ function: "sum" })).text).toContain(":9007199254741038,");
+  expect((await totals(parts)).text).toContain('{"value":9007199254740993,"result":9007199254740993}');
   for (const bad of ['{"near":1}', `${"[".repeat(40_000)}1.0${"]".repeat(40_000)}`])
     expect((await exact(bad)).status).toBeWithin(400, 414);
 
@@ -107,6 +117,12 @@ test("a user finds and counts only the keys of the granted prefix, and changes n
   expect((await ask(`POST ${BUCKET}/count-by`, { field: "odd" })).json.groups).toEqual([{ value: true, count: 1 }]);
   expect((await ask(`POST ${BUCKET}/aggregate`, { function: "sum", field: "n" })).json.result).toBe(3);
   expect((await ask("POST /v1/buckets/1/aggregate", { function: "sum", field: "n" })).status).toBe(403);
+  const parts = { sum: { sum: "n" }, most: { max: "n" } };
+  expect((await ask(`POST ${BUCKET}/totals`, { parts })).json.parts).toEqual({
+    sum: { result: 3 },
+    most: { result: 3 },
+  });
+  expect((await ask("POST /v1/buckets/1/totals", { parts })).status).toBe(403);
   const numbered = { where: { name: { endsWith: "OË", caseSensitive: false } }, scan: true };
   expect((await ask(`POST ${BUCKET}/find`, { ...numbered, offset: 0 })).json.entries).toMatchObject([{ key: "k3x" }]);
   expect((await ask(`POST ${BUCKET}/find`, { offset: 1 })).json.entries).toMatchObject([{ key: "k3x" }]);
@@ -178,6 +194,15 @@ test("gRPC has the same calls", async () => {
     ],
   });
   expect(await client.call("Aggregate", { ...sum, function: "" })).toStartWith("INVALID_ARGUMENT");
+  const parts = JSON.stringify({ all: { count: true }, best: { sum: "n", by: "n", top: 1 } });
+  expect(await client.call("Totals", { bucket, where: '{"odd":true}', parts })).toEqual({
+    parts: [
+      { name: "all", result: "5" },
+      { name: "best", groups: [{ value: "9", result: "9" }] },
+    ],
+    index: "by",
+  });
+  expect(await client.call("Totals", { bucket })).toStartWith("INVALID_ARGUMENT");
   const words = await client.call("CreateIndex", { bucket, name: "words", fields: [{ name: "n", type: "words" }] });
   expect(words.warning).toContain("10 of 10 sampled values have a number");
   expect(await client.call("Nearest", { bucket, field: "at", vector: packVector([4.25, 0]), k: 1 })).toMatchObject({

@@ -5,13 +5,22 @@ import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
 import { AGGREGATE_FUNCTIONS } from "../../../wire/find-request-format.ts";
 import { PAGE_BYTES_MAX } from "../language/query.ts";
 import { parseObject } from "../language/sent-options.ts";
-import { askAbout, parsedIndex } from "./http-calls.ts";
+import { askAbout, parsedIndex, shownTotal } from "./http-calls.ts";
 import { entryMessage } from "../../../server/grpc/entry-message.ts";
 import type { CallerOf, Methods } from "../../../server/grpc/database-service.ts";
 
 type FindMethods = Pick<
   Methods,
-  "createIndex" | "listIndexes" | "dropIndex" | "verifyIndex" | "find" | "count" | "countBy" | "aggregate" | "nearest"
+  | "createIndex"
+  | "listIndexes"
+  | "dropIndex"
+  | "verifyIndex"
+  | "find"
+  | "count"
+  | "countBy"
+  | "aggregate"
+  | "totals"
+  | "nearest"
 >;
 
 export function findMethods(callerOf: CallerOf): FindMethods {
@@ -68,6 +77,15 @@ export function findMethods(callerOf: CallerOf): FindMethods {
       const question = { ...filterOf(request, { scan }), function: name, field, by: by || null };
       const { result, groups, index } = await askAbout(callerOf(context), "aggregate", question);
       return { result: result ?? "", groups: [...groups], index: index ?? "" };
+    },
+    async totals(request, context) {
+      const question = { ...filterOf(request, { scan: request.scan }), parts: request.parts };
+      const reply = await askAbout(callerOf(context), "totals", question);
+      const parts = reply.parts.map((part) => {
+        const { result, groups } = shownTotal(part);
+        return { name: part.name, result: result ?? "", groups: [...groups] };
+      });
+      return { parts, index: reply.index ?? "" };
     },
     async nearest(request, context) {
       const { field, vector, k, efSearch, keysOnly } = request;

@@ -16,6 +16,7 @@ const REPLIES = {
   countFound: "counted",
   countFoundBy: "grouped",
   aggregate: "aggregated",
+  totals: "totaled",
   explain: "document",
   nearest: "neighbours",
 } as const;
@@ -25,6 +26,7 @@ const QUERIES: readonly FindRequest["type"][] = [
   "countFound",
   "countFoundBy",
   "aggregate",
+  "totals",
   "explain",
   "nearest",
 ];
@@ -58,13 +60,26 @@ function answer(caller: Caller, request: FindRequest): Promise<BinaryReply> {
   });
 }
 
-function jsonOf(options: object): string {
+export function jsonOf(options: unknown): string {
   try {
     return JSON.stringify(options);
   } catch (cause) {
     if (cause instanceof RangeError) throw new EnvelopeError("TOO_LARGE", "the request is nested too deeply");
     throw cause;
   }
+}
+
+/** Values and results are JSON. With `by`, `result` is null. */
+export type ShownTotal = Pick<Extract<BinaryReply, { type: "aggregated" }>, "result" | "groups">;
+
+/** JSON has no bigints, so a sum loses that mark and keeps its digits. */
+export function shownTotal({
+  values,
+  results,
+}: Extract<BinaryReply, { type: "totaled" }>["parts"][number]): ShownTotal {
+  const plain = results.map((json) => (json.endsWith("n") ? json.slice(0, -1) : json));
+  const groups = (values ?? []).map((value, at) => ({ value, result: plain[at]! }));
+  return { result: values === null ? plain[0]! : null, groups };
 }
 
 /** The status of an index, with its definition parsed. */

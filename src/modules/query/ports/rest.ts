@@ -6,7 +6,7 @@ import { parseExact } from "../../../core/text/exact-json.ts";
 import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
 import { AGGREGATE_FUNCTIONS, packVector } from "../../../wire/find-request-format.ts";
 import { LIMIT_MAX } from "../language/query.ts";
-import { askAbout, parsedIndex } from "./http-calls.ts";
+import { askAbout, jsonOf, parsedIndex, type ShownTotal, shownTotal } from "./http-calls.ts";
 import { TIMEOUT } from "../../../server/http/json-operations.ts";
 import { bytesFields, bytesFrom, bytesJson } from "../../../server/http/json-values.ts";
 import { type Route, route } from "../../../server/http/route.ts";
@@ -79,8 +79,21 @@ const PAGE = z.strictObject({
 });
 const GROUP_VALUE = z.unknown().describe("A string, number or boolean.");
 const RESULT = z.unknown().describe("A number, or the value that min or max has found. Only a sum is never null.");
+const TOTAL = {
+  result: RESULT.optional(),
+  groups: z
+    .array(z.object({ value: GROUP_VALUE, result: RESULT }))
+    .optional()
+    .describe("With by, in place of result."),
+};
+const PARTS = OBJECT.refine((given) => given !== undefined, "is required").describe(
+  'The parts by their names, such as `{"all":{"count":true},"best":{"sum":"items.n","by":"items.sku","top":10}}`. ' +
+    "A part has one of count, sum, average, min and max. Its `by` is a field, `{field, ranges}` with ascending " +
+    "numbers or dates, or `{field, unit, timeZone}` with hour, day, week, month or year. " +
+    "The value of a range is its lower bound, and null for the first.",
+);
 const USED = z.string().nullable().describe("The index that was used; null if the keys were scanned.");
-const QUERY = { access: "login", query: TIMEOUT, carriesValues: true, exactField: "where" } as const;
+const QUERY = { access: "login", query: TIMEOUT, carriesValues: true, exactFields: ["where", "parts"] } as const;
 
 export const FIND_ROUTES: readonly Route[] = [
   route("listIndexes", "GET /v1/buckets/{bucket}/indexes", {
@@ -182,19 +195,21 @@ export const FIND_ROUTES: readonly Route[] = [
       by: z.string().optional().describe("The field whose values form the groups."),
       ...COUNTED,
     }),
-    reply: z.object({
-      result: RESULT.optional(),
-      groups: z
-        .array(z.object({ value: GROUP_VALUE, result: RESULT }))
-        .optional()
-        .describe("With by, in place of result."),
-      index: USED,
-    }),
+    reply: z.object({ ...TOTAL, index: USED }),
     handle: async ({ params, body: { function: name, field, by = null, ...rest }, caller }) => {
       const question = { ...params, ...split(rest), function: name, field, by };
-      const { result, groups, index } = await askAbout(caller, "aggregate", question);
-      if (result !== null) return { result: parseExact(result), index };
-      return { groups: groups.map((one) => ({ value: parseExact(one.value), result: parseExact(one.result) })), index };
+      const reply = await askAbout(caller, "aggregate", question);
+      return { ...totalJson(reply), index: reply.index };
+    },
+  }),
+  route("totals", "POST /v1/buckets/{bucket}/totals", {
+    summary: "Several counts, sums, averages, minima and maxima of the matches, in one pass and at one moment",
+    ...QUERY,
+    body: z.strictObject({ parts: PARTS, ...COUNTED }),
+    reply: z.object({ parts: z.record(z.string(), z.object(TOTAL)), index: USED }),
+    handle: async ({ params, body: { parts: asked, ...rest }, caller }) => {
+      const { parts, index } = await askAbout(caller, "totals", { ...params, ...split(rest), parts: jsonOf(asked) });
+      return { parts: Object.fromEntries(parts.map((part) => [part.name, totalJson(shownTotal(part))])), index };
     },
   }),
   route("nearest", "POST /v1/buckets/{bucket}/nearest", {
@@ -223,6 +238,11 @@ function split<Body extends { prefix?: string | undefined; prefixBase64?: string
     options: { ...body, prefix: undefined, prefixBase64: undefined },
     prefixes: prefix === null ? [] : [prefix],
   };
+}
+
+function totalJson({ result, groups }: ShownTotal) {
+  if (result !== null) return { result: parseExact(result) };
+  return { groups: groups.map((one) => ({ value: parseExact(one.value), result: parseExact(one.result) })) };
 }
 
 function indexJson(index: ReplyIndex): z.input<typeof INDEX> {
