@@ -177,6 +177,11 @@ const ON_BUCKET = {
     const result = await bucket.find(optionsOf(step))[step.function](step.field, defined({ by: step.by }));
     return step.by === undefined ? result : [...result];
   },
+  async totals(step, bucket) {
+    const totals = Object.entries(await bucket.find(optionsOf(step)).totals(step.parts));
+    // JSON writes -Infinity as null.
+    return Object.fromEntries(totals.map(([name, total]) => [name, total instanceof Map ? [...total] : total]));
+  },
   async nearest(step, bucket) {
     const hits = await bucket.nearest(step.field, step.vector, { k: step.k, ...optionsOf(step) });
     return hits.map((hit) => ({ ...entryOut(step, hit), distance: hit.distance }));

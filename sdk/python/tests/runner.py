@@ -177,6 +177,17 @@ async def on_bucket(step: Step, bucket: Any) -> Any:
         case "aggregate":
             result = await getattr(bucket, step["function"])(step["field"], by=step.get("by"), **options(step))
             return list(result.items()) if "by" in step else result
+        case "totals":
+            for part in step["parts"].values():
+                if "timeZone" in part.get("by", ""):
+                    part["by"]["time_zone"] = part["by"].pop("timeZone")
+            totals = await bucket.totals(step["parts"], **options(step))
+            return {
+                name: [(None if key == float("-inf") else key, one) for key, one in total.items()]
+                if isinstance(total, dict)
+                else total
+                for name, total in totals.items()
+            }
         case "count":
             return await bucket.count(**options(step))
         case "watch":

@@ -213,6 +213,36 @@ async fn aggregate(find: Find<Chosen>, step: &Value) -> Result<Value> {
     })
 }
 
+fn total_of(part: &Value) -> Total {
+    let functions = [
+        ("sum", Total::sum as fn(&str) -> Total),
+        ("average", Total::average),
+        ("min", Total::min),
+        ("max", Total::max),
+    ];
+    let total = functions.iter().find_map(|(name, of)| part[name].as_str().map(of)).unwrap_or_else(Total::count);
+    let by = &part["by"];
+    let units =
+        [("hour", Unit::Hour), ("day", Unit::Day), ("week", Unit::Week), ("month", Unit::Month), ("year", Unit::Year)];
+    let total = match (by.as_str(), by["ranges"].as_array(), units.iter().find(|(name, _)| by["unit"] == *name)) {
+        (Some(path), ..) => total.by(path),
+        (_, Some(bounds), _) => total.by_ranges(text(&by["field"]), bounds.clone()),
+        (.., Some((_, unit))) => total.by_period(text(&by["field"]), *unit, by["timeZone"].as_str().unwrap_or("UTC")),
+        _ => total,
+    };
+    part["top"].as_u64().into_iter().fold(total, Total::top)
+}
+
+async fn totals(find: Find<Chosen>, step: &Value) -> Result<Value> {
+    let parts = step["parts"].as_object().unwrap();
+    let totals = find.totals(parts.iter().map(|(name, part)| (name.as_str(), total_of(part)))).await?;
+    let result_of = |name: &str, part: &Value| match part["by"] {
+        Value::Null => totals.get(name),
+        _ => Ok(json!(totals.groups::<Value, Value>(name)?)),
+    };
+    parts.iter().map(|(name, part)| Ok((name, result_of(name, part)?))).collect()
+}
+
 /// The steps that a bucket has both inside and outside a transaction.
 async fn on_keys<S>(bucket: &Bucket<Chosen, S>, step: &Value) -> Result<Value> {
     let key = || with_key!(step["key"], |key| key.to_key());
@@ -308,6 +338,7 @@ async fn on_bucket(db: &Database, step: &Value) -> Result<Value> {
             json!({ "keys": keys, "cursor": cursor, "previous": previous, "index": index, "examined": examined })
         }
         "countFound" => json!(find(&bucket, step).count().await?),
+        "totals" => totals(find(&bucket, step), step).await?,
         "aggregate" => aggregate(find(&bucket, step), step).await?,
         "nearest" => {
             let vector: Vec<_> = list(&step["vector"]).iter().map(|number| number.as_f64().unwrap() as f32).collect();

@@ -94,6 +94,8 @@ func onBucket[K edb.Key, V any](ctx context.Context, s step, b edb.Bucket[K, V])
 		return page(ctx, s, b)
 	case "countFound":
 		return b.CountFound(ctx, queryOf[K](s))
+	case "totals":
+		return totals(ctx, s, b)
 	case "aggregate":
 		return aggregate(ctx, s, b)
 	case "nearest":

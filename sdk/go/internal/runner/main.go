@@ -25,6 +25,7 @@ type step struct {
 	Op, Client, Bucket, Codec, Keys, Read, Name, Watch, Since, Field string
 	Function, After, Before, Until                                   string
 	OrderBy                                                          any
+	Parts                                                            map[string]part
 	IncludeMissing                                                   *bool
 	User, Password, Token, CA, Trust, By, IfVersion                  string
 	Nodes, Args                                                      []string

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 
 	edb "envelopedb"
 )
@@ -74,4 +75,31 @@ func aggregate[K edb.Key, V any](ctx context.Context, s step, b edb.Bucket[K, V]
 		return groupsOut(b.AverageBy(ctx, q, s.Field, s.By))
 	}
 	panic("unknown function " + s.Function)
+}
+
+type part struct {
+	edb.Part
+	By json.RawMessage
+}
+
+func totals[K edb.Key, V any](ctx context.Context, s step, b edb.Bucket[K, V]) (any, error) {
+	parts := map[string]edb.Part{}
+	for name, one := range s.Parts {
+		bins := struct {
+			*edb.Part
+			Field *string
+		}{&one.Part, &one.Part.By}
+		if one.By != nil && json.Unmarshal(one.By, &one.Part.By) != nil && json.Unmarshal(one.By, &bins) != nil {
+			panic("unknown groups " + string(one.By))
+		}
+		parts[name] = one.Part
+	}
+	found, err := b.Totals(ctx, queryOf[K](s), parts)
+	results := object{}
+	for name, total := range found {
+		if results[name] = total.Result; parts[name].By != "" {
+			results[name], _ = groupsOut(total.Groups, nil)
+		}
+	}
+	return results, err
 }

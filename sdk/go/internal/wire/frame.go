@@ -71,6 +71,7 @@ const (
 	CountFound   Type = 62
 	Nearest      Type = 63
 	Aggregate    Type = 105
+	Totals       Type = 112
 )
 
 // The codes of the operations on a key.

@@ -26,6 +26,7 @@ const (
 	Counted    Type = 171
 	Neighbours Type = 172
 	Aggregated Type = 175
+	Totaled    Type = 176
 	Error      Type = 255
 )
 
@@ -42,6 +43,7 @@ type Reply struct {
 	Previous string // The cursor of the previous page.
 	Items    []Reply
 	Groups   []Group
+	Parts    []Part
 	Entries  []Entry
 	Buckets  []Bucket
 	Indexes  []Index
@@ -60,6 +62,12 @@ type Entry struct {
 
 // A Group belongs to an aggregate. Both fields are JSON.
 type Group struct{ Value, Result string }
+
+// A Part belongs to totals. Values and results are JSON. A part without groups has no values, and one result.
+type Part struct {
+	Name            string
+	Values, Results []string
+}
 
 // A Bucket describes a bucket. Shard is -1 unless it lies in one shard.
 type Bucket struct {
@@ -140,6 +148,8 @@ func (d *decoder) reply(r *Reply) {
 			r.Text = d.text()
 		}
 		r.Groups = recordsOf(d, func(g *Group) { g.Value, g.Result = d.text(), d.text() })
+	case Totaled:
+		r.Parts = recordsOf(d, d.part)
 	case Neighbours:
 		r.Entries = recordsOf(d, func(hit *Entry) {
 			d.entry(hit)
@@ -166,6 +176,14 @@ func (d *decoder) found(r *Reply) {
 	if r.Int = d.int(); d.hasMore() && d.isPresent() {
 		r.Previous = d.text()
 	}
+}
+
+func (d *decoder) part(p *Part) {
+	text := func(item *string) { *item = d.text() }
+	if p.Name = d.text(); d.isPresent() {
+		p.Values = listOf(d, text)
+	}
+	p.Results = listOf(d, text)
 }
 
 func (d *decoder) skipMany(count int) {

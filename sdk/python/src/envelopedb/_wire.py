@@ -23,7 +23,7 @@ HELLO, PING, OPERATION, BATCH, SCAN, CREDIT, CANCEL = 1, 2, 3, 4, 5, 6, 7
 DROP_BUCKET, EMPTY_BUCKET, LIST_BUCKETS, DESCRIBE_BUCKET, OPEN_SESSION, CLOSE_SESSION = 9, 10, 11, 12, 13, 14
 BEGIN, STEP, RANGE, LOCK, COMMIT, ROLLBACK, SETTLE = 17, 18, 19, 20, 21, 22, 23
 WATCH, SET_BUCKET, PROVE, FORCE_DROP_BUCKET, COUNT = 33, 42, 45, 50, 56
-CREATE_INDEX, DROP_INDEX, LIST_INDEXES, FIND, NEAREST, AGGREGATE = 57, 58, 59, 61, 63, 105
+CREATE_INDEX, DROP_INDEX, LIST_INDEXES, FIND, NEAREST, AGGREGATE, TOTALS = 57, 58, 59, 61, 63, 105, 112
 # The functions of an aggregate.
 SUM, MIN, MAX, AVERAGE = 1, 2, 3, 4
 # The last field of a find. It tells the node that this driver expects an order to keep the values that lack its field.
@@ -39,7 +39,7 @@ GET, PUT, DELETE, INCREMENT, EXPIRE, PERSIST, CHECK, CALL = 1, 4, 5, 6, 9, 10, 1
 # Replies.
 WELCOME, DONE, ABSENT, VALUE, INTEGER, FLAG, RESULTS, PAGE = 129, 131, 132, 133, 135, 136, 137, 138
 BUCKETS, SESSION, TOPOLOGY, ENTRIES, CHANGES, LIST, DOCUMENT = 139, 140, 141, 143, 153, 160, 161
-INDEXES, FOUND, NEIGHBOURS, AGGREGATED, ERROR = 168, 170, 172, 175, 255
+INDEXES, FOUND, NEIGHBOURS, AGGREGATED, TOTALED, ERROR = 168, 170, 172, 175, 176, 255
 
 
 class Reply(NamedTuple):
@@ -50,6 +50,10 @@ class Reply(NamedTuple):
 class _Optional(NamedTuple):
     """A field at the end of an array, which a node omits if it has its default."""
 
+    shape: object
+
+
+class _OrNil(NamedTuple):
     shape: object
 
 
@@ -75,6 +79,7 @@ _SHAPES: dict[int, object] = {
     INDEXES: ([(str, str, [bytes], int, int, int, int, str | None)],),
     FOUND: (_ENTRIES, str | None, _Optional(str | None), _Optional(int), _Optional(str | None)),
     AGGREGATED: (str | None, [(str, str)]),
+    TOTALED: ([(str, _OrNil([str]), [str])],),
     NEIGHBOURS: ([(bytes, int, bytes, float | int)],),
     ERROR: (str, str, int),
 }
@@ -91,6 +96,8 @@ def _fits(value: Any, shape: Any) -> bool:
         return type(value) is list and all(_fits(item, shape[0]) for item in value)
     if kind is _Optional:
         return _fits(value, shape.shape)
+    if kind is _OrNil:
+        return value is None or _fits(value, shape.shape)
     if shape is Reply:
         return _fits(value, (int, list)) and _fits(value[1], _SHAPES.get(value[0], ()))
     return isinstance(value, shape)

@@ -4,13 +4,14 @@ import os
 import struct
 from collections import deque
 from collections.abc import AsyncIterator, Iterable, Mapping
+from math import inf
 from time import monotonic
 from typing import Any, Generic, Literal, Self, TypeVar, Unpack, overload
 
 from .. import _arguments as arguments
 from .. import _asyncio as runtime
 from .. import _wire as wire
-from .._arguments import Condition, Duration, Level, Operation, Order, PutOptions, Range, Read, Selection, Terms
+from .._arguments import Condition, Duration, Level, Operation, Order, Part, PutOptions, Range, Read, Selection, Terms
 from .._routes import Scope
 from ..errors import (
     ConflictError,
@@ -40,6 +41,25 @@ _UNWRITTEN_KEYS_MAX = 10_000
 """A loop remembers so many keys until its client writes to the bucket, and then all further ones."""
 _INDEX_READY, _INDEX_POLL_MAX = 2, 0.5
 _EVENT_TYPES: dict[int, Literal["put", "delete", "expire"]] = {1: "put", 2: "delete", 3: "expire"}
+
+
+def _selected(where: Where, selection: Selection) -> list[Any]:
+    if unknown := selection.keys() - Selection.__optional_keys__:
+        raise InvalidArgumentError(f"an aggregate has no option {min(unknown)}")
+    index, scan = selection.get("index"), selection.get("scan")
+    return arguments.query(selection.get("prefix", b""), where=where, index=index, scan=scan)
+
+
+def _total(text: str) -> Any:
+    # The suffix marks a sum of large integers, for JavaScript.
+    return JSON.decode(text.removesuffix("n").encode())
+
+
+def _groups(name: str | None, groups: list[Any]) -> dict[Any, Any]:
+    results = {-inf if group[0] == "null" else _total(group[0]): _total(group[1]) for group in groups}
+    if len(results) < len(groups):
+        raise InvalidArgumentError(f"two values of {name} are one key of a dict, as 1 and True are; narrow the query")
+    return results
 
 
 class Bucket(Keys[T]):
@@ -293,20 +313,24 @@ class Bucket(Keys[T]):
         """Like `sum`, but returns the mean, or None if no match has a number."""
         return await self._aggregate(wire.AVERAGE, field, where, by, selection)
 
+    @runtime.eager
+    async def totals(
+        self, parts: Mapping[str, Part], where: Where = None, **selection: Unpack[Selection]
+    ) -> dict[str, Any]:
+        """Computes several named parts in one pass and at one moment. The result of a part with `by` is a dict."""
+        asked = [arguments.parts(parts), *_selected(where, selection)]
+        await runtime.arguments_taken()
+        return {
+            name: _total(results[0]) if values is None else _groups(name, list(zip(values, results, strict=False)))
+            for name, values, results, *_ in (await self._ask(wire.TOTALS, asked, wire.TOTALED))[0]
+        }
+
     async def _aggregate(self, function: int, field: str, where: Where, by: str | None, selection: Selection) -> Any:
-        if unknown := selection.keys() - Selection.__optional_keys__:
-            raise InvalidArgumentError(f"an aggregate has no option {min(unknown)}")
+        query = _selected(where, selection)
         asked = [function, arguments.name_of("a field", field), by if by is None else arguments.name_of("by", by)]
-        index, scan = selection.get("index"), selection.get("scan")
-        query = arguments.query(selection.get("prefix", b""), where=where, index=index, scan=scan)
         await runtime.arguments_taken()
         result, groups = (await self._ask(wire.AGGREGATE, [*asked, *query], wire.AGGREGATED))[:2]
-        if result is not None:
-            return JSON.decode(result.encode())
-        results = {JSON.decode(group[0].encode()): JSON.decode(group[1].encode()) for group in groups}
-        if len(results) < len(groups):
-            raise InvalidArgumentError(f"two values of {by} are one key of a dict, as 1 and True are; narrow the query")
-        return results
+        return _groups(by, groups) if result is None else _total(result)
 
     @runtime.eager
     async def nearest(
