@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import type { Browser } from "playwright-core";
 import { createAuthority } from "../../src/cli/security/certificate-authority.ts";
+import { text } from "../../src/client.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { CHROMIUM, launchBrowser } from "../console/browser.ts";
 import { openTab, row, startNode } from "../console/served-console.ts";
@@ -176,6 +177,20 @@ describe.skipIf(CHROMIUM === null)("the forms of the console", () => {
     await it.page.goBack();
     await it.sees("No value matches.");
     expect(await where.inputValue()).toBe('{"country": "XX"}');
+  });
+
+  test("Find shows the total, and the counts of a field as text with all digits", async () => {
+    await using it = await start();
+    const kinds = [JSON.stringify(MARKUP), JSON.stringify(MARKUP), '"value"', "9007199254740993"];
+    const rows = kinds.map((kind, at) => [`counted${at}`, `{"n":1,"kind":${kind}}`]);
+    await it.database.bucket("shop", { codec: text }).putMany(rows);
+    await it.visit(`find?bucket=shop&scan=1&rows=2&where=${encodeURIComponent('{"n":1}')}`);
+    await it.sees("4 matches");
+    await it.page.getByLabel("Count by").fill("kind");
+    await it.page.getByLabel("Count by").press("Enter");
+    await it.sees(MARKUP, "[aria-label=Counts]");
+    const cells = await it.page.locator("[aria-label=Counts] td").allTextContents();
+    expect(cells).toEqual([MARKUP, "2", "9007199254740993", "1", "value", "1"]);
   });
 
   test("a bucket takes 0 for a duration, keeps the settings of others, and gets no twin", async () => {

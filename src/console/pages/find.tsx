@@ -8,7 +8,7 @@ import { showKey } from "../../core/text/shown-bytes.ts";
 import { visibleJson, visibleText } from "../../core/text/visible-text.ts";
 import { chosenBucket, go, link, type PageProps } from "../address.ts";
 import { ApiError, bucketPath, bytesOf, get, listBuckets, may, send } from "../api.ts";
-import { type Entry, explain, find, type Found } from "../find-api.ts";
+import { countGroups, countMatches, type Entry, explain, find, type Found, type Group } from "../find-api.ts";
 import { fieldColumns, type FieldRow } from "../json-fields.ts";
 import { POLL_MS } from "../live.ts";
 import { BucketChoice } from "../parts/bucket-choice.tsx";
@@ -39,6 +39,7 @@ import { type Loaded, useLoaded } from "../use-loaded.ts";
 
 /** The first is the default. */
 const ROW_COUNTS = ["25", "50", "100", "250"];
+const SHOWN_GROUPS_MAX = 20;
 const SHOWN_LENGTH_MAX = 300;
 /** In rem. A letter takes about half of one. */
 const COLUMN_WIDTH_MIN = 4;
@@ -222,8 +223,8 @@ function QueryBox({
   address,
   indexes,
 }: QueryProps & { readonly indexes: readonly Index[] | undefined }): VNode {
-  const { search, where, orderBy, index, reverse, scan, rows } = address;
-  const shown = link("find", { bucket, search, where, orderBy, index, reverse, scan });
+  const { search, where, orderBy, countBy, index, reverse, scan, rows } = address;
+  const shown = link("find", { bucket, search, where, orderBy, countBy, index, reverse, scan });
   const [run, setRun] = useState(0);
   // The fields are filled anew for an address that did not come from them. Otherwise they keep the focus.
   const { current: fields } = useRef({ shown, submitted: "", revision: 0 });
@@ -235,6 +236,7 @@ function QueryBox({
       search: textOf(form, "search").trim() || undefined,
       where: jsonIn(form, "where", '\nWrite conditions without is(…), as in {"population": {"gte": 50000}}.'),
       orderBy: textOf(form, "orderBy").trim() || undefined,
+      countBy: textOf(form, "countBy").trim() || undefined,
       index: textOf(form, "index") || undefined,
       reverse: form.has("reverse") ? "1" : undefined,
       scan: form.has("scan") ? "1" : undefined,
@@ -269,6 +271,7 @@ function QueryBox({
               options={[...new Set([ANY_INDEX, ...(indexes ?? []).map(({ name }) => name), index ?? ANY_INDEX])]}
               emptyText="the one that fits best"
             />
+            <Field label="Count by" name="countBy" defaultValue={countBy ?? ""} placeholder="a field" />
           </div>
         </Form>
       </Card>
@@ -329,6 +332,7 @@ function Results(props: ResultsProps): VNode {
   const turn = (step: number, place: typeof address): void =>
     go("find", { ...first, page: String(shown + step), ...place });
   const rows = first.rows ?? ROW_COUNTS[0]!;
+  const total = page.error === undefined && <Total {...{ bucket, address, revision }} />;
   const [isExplained, setExplained] = useState(false);
   const head = useRef<HTMLDivElement>(null);
   const isAnswered = (page.data ?? page.error) !== undefined;
@@ -339,7 +343,17 @@ function Results(props: ResultsProps): VNode {
   // A page that is read backwards ends at its first row.
   const isCutShort = count < Number(rows) && (before === undefined ? cursor : previous) !== null;
   return (
-    <Card title="Results" headRef={head} aside={page.data && <Name text={`page ${shown} · ${used}`} />}>
+    <Card
+      title="Results"
+      headRef={head}
+      aside={
+        <>
+          {total}
+          {page.data && <Name text={`page ${shown} · ${used}`} />}
+        </>
+      }
+    >
+      {page.error === undefined && address["countBy"] && <Groups {...{ bucket, address, revision }} />}
       {whenLoaded(page, ({ entries, warning }) => (
         <>
           {warning !== undefined && <Failure error={new Error(warning)} />}
@@ -368,6 +382,39 @@ function Results(props: ResultsProps): VNode {
       </div>
     </Card>
   );
+}
+
+/** The counts stay while the pages are turned. They are loaded again when `revision` changes. */
+type CountsProps = QueryProps & { readonly revision: number };
+
+/** A count may lack an index although the page has one for its order. */
+function Total({ bucket, address, revision }: CountsProps): VNode {
+  const { where, scan, index } = queryIn(address);
+  const { data, error } = useLoaded(where, () => countMatches(bucket, where, { scan, index }), { revision });
+  if (error !== undefined) return <span title={inWordsOfPage(error.message)}>not counted</span>;
+  return <span>{data !== undefined && showCount(data, "match", "matches")}</span>;
+}
+
+function Groups({ bucket, address, revision }: CountsProps): VNode {
+  const { where, scan, index } = queryIn(address);
+  const by = address["countBy"]!;
+  const load = () => countGroups(bucket, where, { scan, index }, { by, top: SHOWN_GROUPS_MAX + 1 });
+  const { data, error, reload } = useLoaded(where, load, { revision });
+  const columns: readonly Column<Group>[] = [
+    [quotedIfBlank(visibleText(cut(by))), 16, ({ json }) => fieldCell(json), "wrap"],
+    ["Matches", 5, ({ count }) => count.toLocaleString("en-US"), "number"],
+  ];
+  return whenLoaded({ data, error: error && new Error(inWordsOfPage(error.message)), reload }, (groups) => (
+    <div class="groups">
+      <Table
+        label="Counts"
+        columns={columns}
+        rows={groups.slice(0, SHOWN_GROUPS_MAX)}
+        empty="No match has a value in this field."
+      />
+      {groups.length > SHOWN_GROUPS_MAX && <p class="muted">These are the {SHOWN_GROUPS_MAX} most frequent values.</p>}
+    </div>
+  ));
 }
 
 function Plans({ bucket, address, indexes }: ResultsProps): VNode {
