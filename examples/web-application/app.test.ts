@@ -62,7 +62,8 @@ test("the list has pages, a search and counts", async () => {
   }
   const first = await visit("/?country=AT", cookie);
   expect(first.names).toHaveLength(20);
-  expect(first.html).toMatch(/AT \(25\).*CH \(1\)/);
+  expect(first.html).toMatch(/countries \(26\).*AT \(25\).*CH \(1\)/);
+  expect((await visit("/?search=mul", cookie)).html).toMatch(/countries \(1\)<\/a> <a [^>]*>CH \(1\)/);
   const second = await visit(first.next ?? "", cookie);
   expect(second).toMatchObject({ names: ["Ann 4", "Ann 3", "Ann 2", "Ann 1", "Ann 0"], next: undefined });
   expect(await visit(second.previous ?? "", cookie)).toMatchObject({ names: first.names, previous: undefined });

@@ -84,11 +84,11 @@ async function* listEvents(store: Store, session: string, listing: Listing, sign
 
 async function directory(store: Store, me: Member, listing: Listing): Promise<Response> {
   const { search = "" } = listing;
-  const [found, counts] = await Promise.all([store.list(listing), store.countByCountry()]);
-  const countries = [...counts].map(([name, count]) => link(`${name} (${count})`, { search, country: name }));
+  const [found, { all, byCountry }] = await Promise.all([store.list(listing), store.counts(listing)]);
+  const countries = [...byCountry].map(([name, count]) => link(`${name} (${count})`, { search, country: name }));
   return page(`<form method="post" action="/log-out">${Bun.escapeHTML(me.name)} <button>Log out</button></form>
 <form><label>Name <input name="search" value="${Bun.escapeHTML(search)}"></label> <button>Search</button></form>
-<p>${link("All countries", { search })} ${countries.join(" ")}</p>
+<p>${link(`All countries (${all})`, { search })} ${countries.join(" ")}</p>
 <div id="list">${listHtml(found, listing)}</div>${FOLLOW_LIST}`);
 }
 

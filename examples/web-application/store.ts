@@ -91,8 +91,10 @@ export async function openStore(db: Database) {
     return members.find({ where, orderBy: "joinedMs", reverse: true, ...page });
   }
 
-  function countByCountry() {
-    return members.find({}).countBy("country");
+  /** The counts follow the search but not the country, because they are the links to the other countries. */
+  function counts({ search }: Listing) {
+    const where = search ? { $search: search } : {};
+    return members.find({ where }).totals({ all: { count: true }, byCountry: { count: true, by: "country" } });
   }
 
   /** Starts a worker. A job whose worker fails or dies runs again, so `send` may be repeated. */
@@ -104,5 +106,5 @@ export async function openStore(db: Database) {
     return welcomes.work((job) => welcome(job.value), { concurrency: 5, onError: (error) => console.error(error) });
   }
 
-  return { signUp, checkPassword, startSession, memberOfSession, endSession, list, countByCountry, sendWelcomes };
+  return { signUp, checkPassword, startSession, memberOfSession, endSession, list, counts, sendWelcomes };
 }
