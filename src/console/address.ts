@@ -7,6 +7,7 @@ type FindParameter =
   | "search"
   | "where"
   | "orderBy"
+  | "countBy"
   | "index"
   | "reverse"
   | "scan"

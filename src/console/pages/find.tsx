@@ -353,7 +353,7 @@ function Results(props: ResultsProps): VNode {
         </>
       }
     >
-      {page.error === undefined && address["countBy"] && <Groups {...{ bucket, address, revision }} />}
+      {page.error === undefined && address.countBy && <Groups {...{ bucket, address, revision }} />}
       {whenLoaded(page, ({ entries, warning }) => (
         <>
           {warning !== undefined && <Failure error={new Error(warning)} />}
@@ -397,7 +397,7 @@ function Total({ bucket, address, revision }: CountsProps): VNode {
 
 function Groups({ bucket, address, revision }: CountsProps): VNode {
   const { where, scan, index } = queryIn(address);
-  const by = address["countBy"]!;
+  const by = address.countBy!;
   const load = () => countGroups(bucket, where, { scan, index }, { by, top: SHOWN_GROUPS_MAX + 1 });
   const { data, error, reload } = useLoaded(where, load, { revision });
   const columns: readonly Column<Group>[] = [
