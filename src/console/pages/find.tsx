@@ -391,8 +391,8 @@ type CountsProps = QueryProps & { readonly revision: number };
 function Total({ bucket, address, revision }: CountsProps): VNode {
   const { where, scan, index } = queryIn(address);
   const { data, error } = useLoaded(where, () => countMatches(bucket, where, { scan, index }), { revision });
-  if (error !== undefined) return <span title={inWordsOfPage(error.message)}>not counted</span>;
-  return <span>{data !== undefined && showCount(data, "match", "matches")}</span>;
+  if (error !== undefined) return <span title={inWordsOfPage(error.message)}>not counted ·</span>;
+  return <span>{data !== undefined && `${showCount(data, "match", "matches")} ·`}</span>;
 }
 
 function Groups({ bucket, address, revision }: CountsProps): VNode {
