@@ -93,5 +93,5 @@ export function sortedFieldsOf(source: Source): readonly OrderField[] {
 /** The cursors of a source fit all sources with the same signature. */
 export function signatureOfSource(source: Source, scope: Scope): string {
   const terms = source.kind === "ranked" ? source.terms.flatMap(({ ranges }) => ranges.map(({ low }) => low)) : [];
-  return signatureOf(sortedFieldsOf(source.kind === "nullsLast" ? source.scan : source), scope, terms);
+  return signatureOf(sortedFieldsOf(source), scope, terms);
 }
