@@ -5,11 +5,11 @@
 import type { PastPoint } from "../../wire/binary-request-format.ts";
 import { TypedBucket } from "../bucket.ts";
 import { type PlainRequest, plainCall, type RetryingCaller, type ReplyOf } from "../transport/retrying-caller.ts";
-import type { BucketOptions, CallOptions, PastBucket, Snapshot } from "../database.ts";
+import type { BucketOptions, CallOptions, Snapshot, SnapshotBucket } from "../database.ts";
 import { EnvelopeError, HistoryGoneError } from "../errors.ts";
 import { checkOptions } from "../known-options.ts";
 import { Values } from "../values.ts";
-import { pastBucket } from "./past-bucket.ts";
+import { snapshotBucket } from "./past-bucket.ts";
 import { PastCalls, timeOfVersion } from "./past-calls.ts";
 import { jsonFields } from "../result-json.ts";
 
@@ -46,11 +46,11 @@ export class HeldSnapshot implements Snapshot {
     return jsonFields(new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open));
   }
 
-  bucket<T = unknown, K = string>(name: string, options: BucketOptions<T, K> = {}): PastBucket<T, K> {
+  bucket<T = unknown, K = string>(name: string, options: BucketOptions<T, K> = {}): SnapshotBucket<T, K> {
     const values = new Values(options);
     if (this.#isGuarded) this.#caller.outerCalls.noteRead(name);
     const calls = new PastCalls(this.#caller, name, () => this.#point());
-    return pastBucket(new TypedBucket(calls, values), calls, values) as PastBucket<T, K>;
+    return snapshotBucket(new TypedBucket(calls, values), calls, values) as SnapshotBucket<T, K>;
   }
 
   close(): Promise<void> {

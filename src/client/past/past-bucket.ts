@@ -1,5 +1,6 @@
-/** Implements `PastBucket` (database.ts). */
-import type { Bucket, PageOptions, PastBucket, ScanOptions } from "../database.ts";
+/** Implements `PastBucket` and `SnapshotBucket` (database.ts). */
+import type { Bucket, PageOptions, PastBucket, ScanOptions, SnapshotBucket } from "../database.ts";
+import { InvalidArgumentError } from "../errors.ts";
 import { scanEntries, scanPage } from "../ranges.ts";
 import type { Values } from "../values.ts";
 import type { PastCalls } from "./past-calls.ts";
@@ -22,4 +23,13 @@ export function pastBucket<T>(reader: Bucket<T>, calls: PastCalls, values: Value
       calls.whole(options, (options) => scanPage(pages, values, options))) as PastBucket<T>["scanPage"],
     count: (options) => calls.count(options),
   };
+}
+
+export function snapshotBucket<T>(reader: Bucket<T>, calls: PastCalls, values: Values<T>): SnapshotBucket<T> {
+  const refuse = (): never => {
+    throw new InvalidArgumentError("a query of a snapshot has no live(), delete() or explain(); nothing was changed");
+  };
+  const ofPresent = { live: refuse, delete: async () => refuse(), explain: async () => refuse() };
+  const find = (options: never) => Object.assign(reader.find(options), ofPresent);
+  return { ...pastBucket(reader, calls, values), find } as SnapshotBucket<T>;
 }

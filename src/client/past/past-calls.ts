@@ -4,11 +4,13 @@ import type { PastPoint } from "../../wire/binary-request-format.ts";
 import { type Call, type RetryingCaller, expected, bucketRead, type ReplyOf } from "../transport/retrying-caller.ts";
 import type { CallOptions, CountOptions, PastTime, ScanOptions } from "../database.ts";
 import { InvalidArgumentError, ProtocolError } from "../errors.ts";
-import { KeyCalls } from "../key-calls.ts";
+import { KeyCalls, type QueryFields, type QueryReply } from "../key-calls.ts";
 import { checkedInstant, checkedVersion } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
-import { errorFrom } from "../transport/retry-policy.ts";
+import { errorFrom, isOutdated } from "../transport/retry-policy.ts";
 import { scanPages, wireScan } from "../scan.ts";
+
+const OUTDATED = "the node runs 0.11.0, whose snapshots have no queries; upgrade every member";
 
 export class PastCalls extends KeyCalls {
   readonly #point: () => PastPoint;
@@ -59,6 +61,23 @@ export class PastCalls extends KeyCalls {
       request: (deadlineMs) => ({ type: "readAt", deadlineMs, bucket: this.bucket, at, operations }),
     };
     return (await this.caller.perform(call, options, ["results"])).results;
+  }
+
+  /** Only the buckets of a snapshot have queries. */
+  override async query<Type extends QueryReply>(
+    fields: QueryFields,
+    options: CallOptions,
+    type: Type,
+  ): Promise<ReplyOf<Type>> {
+    const request = { ...fields, type: `${fields.type}At`, snapshot: this.#point().value };
+    try {
+      return await super.query(request as QueryFields, options, type);
+    } catch (cause) {
+      // With the node's own message, a total would try the requests of that release.
+      throw cause instanceof ProtocolError && isOutdated(cause)
+        ? new ProtocolError(OUTDATED, cause.retry, cause)
+        : cause;
+    }
   }
 
   pages(options: ScanOptions, since: PastPoint | null): AsyncIterable<readonly ScanReplyEntry[]> {

@@ -6,9 +6,10 @@
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Stamp } from "../../core/stamp.ts";
+import type { BucketPlace } from "../../core/token-table.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import type { Done, StampedResult } from "../../record/result.ts";
-import type { ShardScan, Waiter } from "../api/request.ts";
+import type { BucketRef, ShardScan, Waiter } from "../api/request.ts";
 
 /** One holder's share of a moment. Any node can read, renew and release it. */
 export interface Moment {
@@ -39,6 +40,8 @@ export interface TakeOptions {
 export type When = number | Stamp;
 
 export type PastRange = Pick<ScanRequest, "prefix" | "lower" | "upper">;
+
+export type PastBucket = BucketPlace & Pick<BucketRef, "id" | "indexes">;
 
 export interface NamedBucket {
   readonly name: string;
@@ -104,6 +107,10 @@ export interface Moments {
   releaseSoon(moment: Moment): void;
   /** Reads a held moment. A name means the bucket that had it then. The guard checks the reads of an `owner`. */
   at(stamp: Stamp, owner?: string): PastView;
+  /** The bucket that had the name at a held moment. Throws NO_BUCKET and HISTORY_GONE. */
+  bucketAt(name: string, stamp: Stamp): Waiting<PastBucket>;
+  /** Throws unless the guard allows the read. */
+  checkRead(read: PinnedRead): Waiting;
   /** Copies an entry of shard 0's system bucket at a held moment, or now if `stamp` is null. Null if it is absent. */
   catalogEntry(key: Uint8Array, stamp: Stamp | null): Waiting<StampedResult | null>;
   /** Reads buckets with the setting `history`. */

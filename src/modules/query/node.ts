@@ -4,6 +4,7 @@
  */
 import { encode } from "@msgpack/msgpack";
 import { decodeIndexAnswer } from "../../bridge/index-read-format.ts";
+import { outlivesFence } from "../../bridge/read-request-format.ts";
 import { Feature } from "../../cluster/api/features.ts";
 import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { ShardGroup } from "../../cluster/group/shard-group.ts";
@@ -155,7 +156,8 @@ export class NodeIndexes implements Subsystem {
       },
     };
     this.#dispatcher.submit({ kind: "read", read }, shard, {
-      bucket,
+      // The present id of the name must not replace a past one.
+      bucket: outlivesFence(read) ? null : bucket,
       ordering: null,
       account,
       awaitsWrites,

@@ -175,6 +175,35 @@ describe.each(["single", "spread"])("a %s bucket", (placement) => {
     expect(visits.mock.calls.length).toBeLessThan(COUNT / 10);
   });
 
+  test.each(["embedded", "client"])("the queries of a snapshot show its moment: %s", async (way) => {
+    await using db = await bank(placement);
+    await db.transfer();
+    await using snapshot = await (way === "client" ? db.client : db.database).snapshot();
+    const past = snapshot.bucket("bank");
+    const state = db.states.at(-1);
+    using _visits = limitVisits(16);
+    const changes = [
+      db.transfer,
+      () => db.buckets.embedded.indexes.drop("byBalance"),
+      () => db.database.buckets.empty("bank"),
+      () => db.database.buckets.drop("bank"),
+    ];
+    for (const change of changes) {
+      await change();
+      for (const [name, [ask, answerIn]] of Object.entries(QUERIES))
+        expect(await ask(past), name).toEqual(answerIn(state));
+    }
+    expect(await Array.fromAsync(past.find({}), ({ key }) => key)).toEqual([...state.keys()].sort());
+    const query = past.find({});
+    expect(await query.totals({ all: { count: true } })).toEqual({ all: COUNT });
+    expect(() => query.live()).toThrow("a query of a snapshot has no live()");
+    await expect(query.delete()).rejects.toThrow("nothing was changed");
+    await expect(past.find({ where: { other: 1 } }).count()).rejects.toMatchObject({ code: "NO_INDEX" });
+    await expect(snapshot.bucket("none").find({}).count()).rejects.toMatchObject({ code: "NO_BUCKET" });
+    await snapshot.close();
+    await expect(query.count()).rejects.toMatchObject({ code: "HISTORY_GONE" });
+  });
+
   test("a cancelled query releases its moment", async () => {
     await using db = await bank(placement);
     using _visits = limitVisits(4);

@@ -2,6 +2,7 @@
 import { unreachable } from "../../../core/assert.ts";
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import { stampOfNumber } from "../../../core/stamp.ts";
 import { runCatching, type Waiting } from "../../../core/waiting.ts";
 import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
 import {
@@ -79,6 +80,9 @@ export const FIND_HANDLERS = handlersFor(FIND_REQUESTS, (session, id, sent, dead
   if ("transaction" in request) {
     const ask = (within: Requester): Waiting<BinaryReply> => findRequest(within, request, options);
     runCatching(inTransaction(session.transactions.find(request.transaction), requester, ask), done);
+  } else if ("snapshot" in request) {
+    const snapshot = { stamp: stampOfNumber(request.snapshot), owner: guard.sessionOwner };
+    runCatching(findRequest({ ...requester, snapshot }, request, options), done);
   } else if (isWrite) start(false);
   else pending.afterWrites(request.bucket, start, "andIndexes");
 });
@@ -96,15 +100,18 @@ export function* findRequest(requester: Requester, request: FindRequest, options
       return { type: "indexReport", ...(yield* checkIndex(requester, request.name, "verify")) };
     case "find":
     case "findIn":
+    case "findAt":
       return yield* find(requester, options);
     case "countFound":
     case "countFoundIn":
+    case "countFoundAt":
     case "countFoundBy":
     case "countFoundByIn":
     case "aggregate":
     case "aggregateIn":
     case "totals":
-    case "totalsIn": {
+    case "totalsIn":
+    case "totalsAt": {
       const parts = partsAskedBy(request);
       const totaled = yield* totalsOf(requester, [...parts.values()], options, (request as SentQuery).begun);
       return totalReply(request, parts, totaled, requester.replyBytesMax);

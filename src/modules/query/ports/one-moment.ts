@@ -12,12 +12,14 @@
 import { Feature } from "../../../cluster/api/features.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { QuerySnapshot } from "../../../cluster/moments/query-snapshots.ts";
-import { EnvelopeError } from "../../../core/errors.ts";
+import { bytesOfString } from "../../../core/bytes/bytes.ts";
+import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { catching, type Waiting } from "../../../core/waiting.ts";
 import { type IndexAnswers, isUnready, type Progress, type StepQuery } from "../../../indexing/index-reads.ts";
 import type { ShardMoment } from "../../../indexing/query-types.ts";
 import { NodeIndexes } from "../node.ts";
+import type { PlannedQuery } from "../plan/planner.ts";
 import { type Requester, readShards } from "./shard-reads.ts";
 
 const ATTEMPTS_MAX = 8;
@@ -25,6 +27,8 @@ const NO_MOMENT = new EnvelopeError(
   "UNAVAILABLE",
   "the bucket kept changing during the query, and no snapshot could be kept; it is safe to retry",
 );
+const NOT_UPGRADED = invalidArgument("a snapshot has no queries until every member has been upgraded from 0.11.0");
+const NOT_READY = new EnvelopeError("NO_INDEX", "no index for this query was ready when the snapshot was taken");
 
 /** How the steps of one attempt read the shards. */
 export interface Reading {
@@ -65,6 +69,24 @@ export function* atOneMoment<Value>(
     indexes.restartCount += 1;
   }
   throw NO_MOMENT;
+}
+
+/** Runs a query on the bucket that had the name in a user's snapshot, with the indexes that were ready then. */
+export function* inSnapshot<Value>(
+  { actor: { coordinator }, bucket: name, snapshot }: Requester,
+  plan: (bucket: BucketRef) => PlannedQuery,
+  run: (bucket: BucketRef, planned: PlannedQuery, reading: Reading) => Waiting<Value | EnvelopeError>,
+): Waiting<Value> {
+  const { stamp, owner } = snapshot!;
+  if (!coordinator.features.isAgreed(Feature.querySteps)) throw NOT_UPGRADED;
+  const bucket = { ...coordinator.buckets.ref(name), ...(yield* coordinator.moments.bucketAt(name, stamp)) };
+  const planned = plan(bucket);
+  for (const prefix of planned.query.scope.prefixes)
+    yield* coordinator.moments.checkRead({ owner, stamp, name, id: bucket.id, key: bytesOfString(prefix) });
+  const past = { moment: stamp, outlivesFence: true } as const;
+  const outcome = yield* run(bucket, planned, { at: (step) => ({ kind: "step", step: { ...step, past } }) });
+  if (outcome instanceof EnvelopeError) throw NOT_READY;
+  return outcome;
 }
 
 /** Tells an error that `work` returns from one that it throws. */

@@ -18,7 +18,7 @@ import { type PlannedQuery, planQuery } from "../plan/planner.ts";
 import { type Answered, fingerprintOf, type Reply, type Round, race } from "../run/race.ts";
 import { OWN_WRITES } from "../run/scan-run.ts";
 import { countResult, fieldsOf, type PartResult } from "../totals/totals.ts";
-import { atOneMoment, type Reading } from "./one-moment.ts";
+import { atOneMoment, inSnapshot, type Reading } from "./one-moment.ts";
 import { type Begun, relayPage, type SentQuery } from "./relayed-page.ts";
 import { withTypedAdvice } from "./samples.ts";
 import {
@@ -126,6 +126,12 @@ function answer(requester: Requester, bucket: BucketRef, options: unknown, quest
     replyBytesMax,
     isInTransaction: requester.within !== undefined,
   };
+  if (requester.snapshot !== undefined)
+    return inSnapshot(
+      requester,
+      ({ indexes }) => planQuery(indexes, options, terms),
+      (past, planned, reading) => runRace(requester, past, planned, reading, []),
+    );
   let { begun } = question;
   const plan = (): PlannedQuery => planQuery(bucket.indexes, options, terms);
   const answering = withDefinitions(requester, bucket, plan, (planned) => {

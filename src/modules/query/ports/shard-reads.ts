@@ -5,6 +5,7 @@ import { kindRefusal, supports } from "../../../core/bucket-kinds.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { quoted } from "../../../core/given-options.ts";
 import type { MemoryAccount } from "../../../core/memory-pool.ts";
+import type { Stamp } from "../../../core/stamp.ts";
 import { runAll, type Waiting } from "../../../core/waiting.ts";
 import type { IndexDefinition } from "../../../indexing/definition.ts";
 import type { HitFields } from "../../../indexing/hash-document.ts";
@@ -37,6 +38,8 @@ export interface Requester {
   readonly isOverHttp?: boolean;
   /** Set for a query of a transaction. */
   readonly within?: Within;
+  /** Set for a query of a user's snapshot. */
+  readonly snapshot?: { readonly stamp: Stamp; readonly owner: string };
   /** The steps of a query may read different moments. */
   readonly spansMoments?: boolean;
   /** Set if the query must see the unanswered writes in the log. */
