@@ -169,7 +169,8 @@ export class NodeIndexes implements Subsystem {
   /** Ends a hold in the background. If that fails, its lease ends it. */
   release({ id }: BucketRef, shard: number, moment: ShardMoment): void {
     const read = { type: "index", bucket: id, query: { kind: "release", moment } } as const;
-    this.#dispatcher.submitOwn(shard, { kind: "read", read }, () => undefined);
+    const origin = { bucket: null, ordering: null, awaitsWrites: false, waiter: { resolve() {} }, tag: 0 };
+    this.#dispatcher.submit({ kind: "read", read }, shard, origin);
   }
 
   /** Whether this node knows of a two-phase commit that is writing to the bucket. */

@@ -52,7 +52,8 @@ test.each([
     expect(await bob.ask(`${at} ${read}`)).toStartWith("NOPERM");
   expect(await bobsTransaction.ask("USE shop", "GET eu:1")).not.toBe("old");
   const then = snapshot.bucket("shop");
-  for (const read of [() => then.get("eu:1"), () => then.count(), () => Array.fromAsync(then.scan())])
+  const queries = [() => then.find({}).then(), () => then.find({}).count()];
+  for (const read of [() => then.get("eu:1"), () => then.count(), () => Array.fromAsync(then.scan()), ...queries])
     await expect(read()).rejects.toMatchObject({ code: "FORBIDDEN" });
 
   expect(await ann.ask("USE shop", `${at} GET eu:1`)).toBe("old");
