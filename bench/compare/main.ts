@@ -28,6 +28,7 @@ import { SEARCH } from "./search-rows.ts";
 import { MEMORY, SERVERS, serverMatrix } from "./server-rows.ts";
 import { SHOP } from "./shop-rows.ts";
 import { SpeedCheck, thisMachine } from "./steadiness.ts";
+import { TOTALS } from "./totals-rows.ts";
 import { UNCACHED } from "./uncached-rows.ts";
 
 const ROOT = join(import.meta.dir, "../..");
@@ -46,6 +47,7 @@ const SUITES = [
   SHOP,
   ...ARCHIVE,
   ...EVERYDAY,
+  ...TOTALS,
   SEARCH,
   UNCACHED,
   ...ENGINE,

@@ -211,6 +211,11 @@ describe("the commands", () => {
     expect(rows).toEqual(Array(17).fill(timed("everyday-\\S+", "sqlite")));
   });
 
+  test("compare runs totals through each port, whose embedded results equal those of SQLite", async () => {
+    const rows = await rowsOf(`compare --only totals --peers sqlite ${SMALL}`);
+    expect(rows).toEqual(Array(6).fill(timed("totals-\\S+", "sqlite")));
+  });
+
   test("compare runs a ranked search and its load, beside SQLite", async () => {
     using directory = temporaryDirectory();
     const random = new Random(1);
