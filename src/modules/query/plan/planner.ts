@@ -29,9 +29,10 @@ export interface PlannedQuery {
 export function planQuery(all: readonly IndexDefinition[], given: unknown, terms: QueryTerms): PlannedQuery {
   const asked = parseQuery(all, given, terms);
   // The span of a total has all ranges of its plan, however early a minimum ends. A commit walks them.
-  const query = terms.isInTransaction ? asked : (inOrderOfExtreme(asked) ?? asked);
+  const extreme = terms.isInTransaction ? null : inOrderOfExtreme(asked);
+  const query = extreme?.query ?? asked;
   const { covering, order, mayScan, signature, scope } = query;
-  const own = plansWithFolded(covering, query);
+  const own = extreme?.plans ?? plansWithFolded(covering, query);
   // An index that only gives the order soon fills a page if the search has many matches.
   if (order.fields.length > 0 && !mayScan && !query.namesIndex && own.some(({ walksWords }) => walksWords))
     own.push(...plansOn(covering, { ...query, mayScan: true }).filter(({ restrictedCount }) => restrictedCount === 0));
@@ -93,7 +94,7 @@ function plansOnIgnoredOrder(query: Query): Plan[] {
  * A minimum or maximum ends at its first match if the best index gives the order of its field (run/sinks.ts). That
  * order leaves out only the documents without the field, as long as each index lists the mistyped ones.
  */
-function inOrderOfExtreme(query: Query): Query | null {
+function inOrderOfExtreme(query: Query): { readonly query: Query; readonly plans: IndexPlan[] } | null {
   const { wanted, order, filter, covering, scope, signature } = query;
   const extreme = extremeOf(wanted);
   if (extreme === null) return null;
@@ -107,7 +108,8 @@ function inOrderOfExtreme(query: Query): Query | null {
     mayScan: false,
   };
   const plans = plansWithFolded(covering, ordered);
-  return plans[0]?.scan.sorted === null && plans.every(({ index }) => index.listsStrays) ? ordered : null;
+  const isInOrder = plans[0]?.scan.sorted === null && plans.every(({ index }) => index.listsStrays);
+  return isInOrder ? { query: ordered, plans } : null;
 }
 
 function scanPlan({ filter, order, scope }: Query): Plan {

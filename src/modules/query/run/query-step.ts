@@ -145,8 +145,8 @@ function hasEntries(rows: QueriedRows, range: Range): boolean {
 
 /** The same answer with hits that stay valid, to be merged with others or sent to another thread. */
 export function keptAnswer(answer: StepAnswer): QueryAnswer {
-  const { hits, hasNulls: _, ...rest } = answer;
-  return { ...rest, hits: hits instanceof LentPage ? hitsIn(hits.buffer) : hits };
+  const { hits } = answer;
+  return { ...answer, hits: hits instanceof LentPage ? hitsIn(hits.buffer) : hits };
 }
 
 function hitsIn(page: PageBuffer): Hit[] {

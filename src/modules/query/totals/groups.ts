@@ -1,7 +1,13 @@
 /** Forms groups by the values of a field (value-format.ts) or by their bins, in a step or in a query. Any thread. */
 import { unreachable } from "../../../core/assert.ts";
-import { ByteWriter } from "../../../core/bytes/byte-writer.ts";
-import { byteString, bytesOfString, copyBytes, writeLatin1 } from "../../../core/bytes/bytes.ts";
+import {
+  byteString,
+  bytesOfString,
+  copyBytes,
+  copyWithRoom,
+  EMPTY_BYTES,
+  writeLatin1,
+} from "../../../core/bytes/bytes.ts";
 import type { Field } from "../../../indexing/definition.ts";
 import { isDecoded, type QueriedDocument } from "../../../indexing/json-document.ts";
 import type { Bins } from "../../../indexing/query-types.ts";
@@ -76,17 +82,15 @@ export interface Place<State> {
  * All methods that may add a group throw what `newState` throws.
  */
 export class GroupTable<State> {
+  /** The values of all groups. It is replaced when it grows. */
+  values: Uint8Array = EMPTY_BYTES;
+  #usedBytes = 0;
   readonly #newState: (valueBytes: number) => State;
-  readonly #values = new ByteWriter();
   /** The key is the hash of the value. If another value has taken that, it is the value itself. */
   readonly #places = new Map<number | string, Place<State>>();
 
   constructor(newState: (valueBytes: number) => State) {
     this.#newState = newState;
-  }
-
-  get values(): Uint8Array {
-    return this.#values.bytes;
   }
 
   places(): MapIterator<Place<State>> {
@@ -133,7 +137,9 @@ export class GroupTable<State> {
 
   #add(key: number | string, bytes: Uint8Array, start: number, end: number): State {
     const state = this.#newState(end - start);
-    const place = { start: this.#values.reserve(end - start), end: this.#values.length, state };
+    const place = { start: this.#usedBytes, end: this.#usedBytes + end - start, state };
+    if (place.end > this.values.length) this.values = copyWithRoom(this.values, Math.max(place.end, 2 * place.start));
+    this.#usedBytes = place.end;
     copyBytes(bytes, start, end, this.values, place.start);
     this.#places.set(key, place);
     return place.state;
