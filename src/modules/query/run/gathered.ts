@@ -142,7 +142,8 @@ export class Gathered {
         "TOO_LARGE",
         `a page with an offset must be whole, but only ${length} of its ${wanted.limit} entries fit into ${wanted.wholeBytesMax} bytes; use a limit of at most ${length}, keysOnly, or cursors`,
       );
-    const hits = this.#roundCount > 1 ? distinct(this.hits) : this.hits;
+    const isShown = wanted.kind === "page" && wanted.isSkipped !== true;
+    const hits = isShown && this.#roundCount > 1 ? distinct(this.hits) : this.hits;
     return { hits, skippedCount, hasMore, after, covered, matchCount, totals: this.#totals };
   }
 }
