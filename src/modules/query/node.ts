@@ -15,6 +15,7 @@ import { expiryBy } from "../../cluster/routing/own-times.ts";
 import type { Subsystem } from "../../cluster/subsystem.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { KeepingAccount } from "../../core/memory-pool.ts";
+import { shardsOf } from "../../core/token-table.ts";
 import { awaited, catching, run, type Waiting } from "../../core/waiting.ts";
 import {
   DEFINITIONS_BYTES_MAX,
@@ -176,6 +177,14 @@ export class NodeIndexes implements Subsystem {
   /** Whether this node knows of a two-phase commit that is writing to the bucket. */
   isLocked({ id }: BucketRef): boolean {
     return this.#node.lanes.some(({ group: { locks } }) => locks.any && locks.writersOf(id).length > 0);
+  }
+
+  /** The end of each log of the bucket in this instant. Null unless this node leads them, and knows of no lock. */
+  logEnds(bucket: BucketRef): readonly ShardMoment[] | null {
+    const groups = shardsOf(bucket).map((shard) => this.#node.lanes[shard]?.group);
+    if (!groups.every((group) => group?.accepting === true) || this.isLocked(bucket)) return null;
+    const nowMs = Math.max(...groups.map((group) => group!.admission!.readingMs()));
+    return groups.map((group) => ({ stamp: group!.newestStamp, nowMs, hold: 0 }));
   }
 
   /** Converts the expiries of a page to this node's clock. */

@@ -75,9 +75,10 @@ export class QueryMoments {
       hold.untilMs = this.#clock.monotonicMs() + HOLD_LEASE_MS;
       return given;
     }
-    if (!this.isUnchanged(bucket, given) || given.nowMs < this.#droppedMs) throw GONE;
     // The time may come from a shard whose clock is ahead. No key must expire early.
-    return { stamp: given.stamp, nowMs: Math.min(given.nowMs, nowMs), hold: 0 };
+    const present = this.present(bucket, Math.min(given.nowMs, nowMs));
+    if (!this.isUnchanged(bucket, given) || given.nowMs < this.#droppedMs) throw GONE;
+    return present;
   }
 
   isUnchanged(bucket: number, { stamp }: ShardMoment): boolean {

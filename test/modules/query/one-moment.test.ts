@@ -10,8 +10,9 @@ import { keepingRule } from "../../../src/shard/store/keeping-rule.ts";
 import { VersionStore } from "../../../src/shard/store/version-store.ts";
 import { serve } from "../../cli/import/served-database.ts";
 import { movableTime } from "../../held-time.ts";
+import { longTest } from "../../scale.ts";
 import { until } from "../../until.ts";
-import { limitVisits, shortenStretches } from "./counted-steps.ts";
+import { counted, limitVisits, shortenStretches } from "./counted-steps.ts";
 
 const COUNT = 120;
 const keyOf = (n: number): string => `k${String(n).padStart(3, "0")}`;
@@ -112,7 +113,7 @@ const QUERIES = {
 };
 
 describe.each(["single", "spread"])("a %s bucket", (placement) => {
-  test.each(["embedded", "client"])("every answer shows one state, and keeps nothing: %s", async (way) => {
+  longTest.each(["embedded", "client"])("every answer shows one state, and keeps nothing: %s", async (way) => {
     await using db = await bank(placement);
     using _short = shortenStretches(8);
     for (const [name, [ask, answerIn]] of Object.entries(QUERIES)) {
@@ -175,7 +176,7 @@ describe.each(["single", "spread"])("a %s bucket", (placement) => {
     expect(visits.mock.calls.length).toBeLessThan(COUNT / 10);
   });
 
-  test.each(["embedded", "client"])("the queries of a snapshot show its moment: %s", async (way) => {
+  longTest.each(["embedded", "client"])("the queries of a snapshot show its moment: %s", async (way) => {
     await using db = await bank(placement);
     await db.transfer();
     await using snapshot = await (way === "client" ? db.client : db.database).snapshot();
@@ -234,6 +235,17 @@ test("the hold of an asker that is gone ends with its lease", async () => {
   time.pass(HOLD_LEASE_MS);
   for (const store of db.stores) keepingRule(store, 0, new Set());
   expect(db.keptCount()).toBe(0);
+});
+
+test("the shards of a cluster tell their moments first", async () => {
+  await using db = await bank("spread");
+  using _cluster = spyOn(NodeIndexes.prototype, "logEnds").mockReturnValue(null);
+  await db.buckets.client.find({}).count();
+  const { requests } = await counted(() => db.buckets.client.find(ALL));
+  expect(requests).toEqual([...Array(4).fill("moment"), ...Array(4).fill("step")]);
+  using _writes = beforeReads(db.transfer);
+  const rows = rowsOf(await db.buckets.client.find(ALL));
+  expect(db.states.map(byKey)).toContainEqual(rows);
 });
 
 test("no limit of snapshots counts those of queries", async () => {

@@ -4,7 +4,8 @@
  *   one shard   The first step reads the present, and tells its moment (shard/store/query-moments.ts). A second attempt
  *               has the shard hold a moment before any step.
  *   several     Each shard tells its moment, and its first step then fails if the bucket has changed since. If none
- *               fails, all these states existed together between the two rounds.
+ *               fails, all these states existed together between the two rounds. The only node saves the first round:
+ *               it takes the ends of the logs. The steps may lack some of those writes, but none is acknowledged yet.
  *   otherwise   The steps read a snapshot (cluster/moments/query-snapshots.ts).
  *
  * Main thread only.
@@ -17,7 +18,7 @@ import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { catching, type Waiting } from "../../../core/waiting.ts";
 import { type IndexAnswers, isUnready, type Progress, type StepQuery } from "../../../indexing/index-reads.ts";
-import type { ShardMoment } from "../../../indexing/query-types.ts";
+import type { ShardMoment, ShardStep } from "../../../indexing/query-types.ts";
 import { NodeIndexes } from "../node.ts";
 import type { PlannedQuery } from "../plan/planner.ts";
 import { type Requester, readShards } from "./shard-reads.ts";
@@ -33,7 +34,7 @@ const NOT_READY = new EnvelopeError("NO_INDEX", "no index for this query was rea
 /** How the steps of one attempt read the shards. */
 export interface Reading {
   /** Runs before each round. */
-  prepare?(stepCount: number): Waiting;
+  prepare?(steps: readonly ShardStep[]): Waiting;
   at(step: StepQuery["step"], shard: number): StepQuery;
   /** Gets each answer, also if another step of its round fails. */
   took?(shard: number, answer: IndexAnswers["step"]): void;
@@ -123,18 +124,25 @@ class ShardsReading implements Reading {
     this.#requester = requester;
     this.#bucket = bucket;
     this.#holdsFirst = holdsFirst;
-    for (const [at, shard] of shardsOf(bucket).slice(0, moments.length).entries()) this.#note(shard, moments[at]!);
+    this.#noteAll(moments);
   }
 
-  *prepare(stepCount: number): Waiting {
+  *prepare(steps: readonly ShardStep[]): Waiting {
     const shards = shardsOf(this.#bucket);
-    if (this.#moments.size > 0 || (shards.length === 1 && stepCount === 1 && !this.#holdsFirst)) return;
+    if (this.#moments.size > 0) return;
+    // Two steps in one shard could read two states.
+    const isOneEach = steps.length === shards.length && steps.every(({ shard }, at) => shard === shards[at]);
+    if (isOneEach && shards.length === 1 && !this.#holdsFirst) return;
+    const { coordinator } = this.#requester.actor;
+    const takesEnds = isOneEach && shards.length > 1 && coordinator.moments.isLocal;
+    const ends = takesEnds ? coordinator.partOf(NodeIndexes).logEnds(this.#bucket) : null;
+    if (ends !== null) return this.#noteAll(ends);
     const query = () => ({ kind: "moment", holds: shards.length === 1 }) as const;
     const asked = shards.map((shard) => ({ shard, query }));
     const moments = yield* readShards(this.#requester, this.#bucket, asked);
     // Keys that one transaction has given the same expiry must expire together.
     const nowMs = Math.max(...moments.map((moment) => moment.nowMs));
-    for (const [at, shard] of shards.entries()) this.#note(shard, { ...moments[at]!, nowMs });
+    this.#noteAll(moments.map((moment) => ({ ...moment, nowMs })));
   }
 
   at(step: StepQuery["step"], shard: number): StepQuery {
@@ -148,6 +156,12 @@ class ShardsReading implements Reading {
   end(): void {
     const indexes = this.#requester.actor.coordinator.partOf(NodeIndexes);
     for (const [shard, moment] of this.#held) indexes.release(this.#bucket, shard, moment);
+  }
+
+  /** They are in the order of the shards. After a move, the bucket may have fewer. */
+  #noteAll(moments: readonly ShardMoment[]): void {
+    for (const [at, shard] of shardsOf(this.#bucket).slice(0, moments.length).entries())
+      this.#note(shard, moments[at]!);
   }
 
   #note(shard: number, moment: ShardMoment): void {

@@ -177,7 +177,7 @@ function* readRound(
   const { plan, steps, wasteMax, runCount, listedBytes } = round;
   const past = within?.pastOf(query);
   const stored = within === undefined ? steps : steps.filter(({ shard }) => shard !== OWN_WRITES);
-  if (reading.prepare !== undefined) yield* reading.prepare(steps.length);
+  if (reading.prepare !== undefined) yield* reading.prepare(steps);
   const queries = stored.map(
     ({ shard, step }): ShardQuery<StepQuery> => ({
       shard,
