@@ -14,8 +14,8 @@ export const UNITS = Object.keys(SLOT_MS) as readonly Periods["unit"][];
 const REMEMBERED_MAX = 32_768;
 /** The years 0 to 9999. */
 const [FIRST_MS, END_MS] = [-62_167_219_200_000, 253_402_300_800_000];
-/** Date.UTC takes the years below 100 for those after 1900. The calendar repeats after 400 years. */
-const [CYCLE_YEARS, CYCLE_MS] = [400, 146_097 * DAY_MS];
+/** The start of each month that has been met, by the months since the year 0. */
+const MONTHS_MS = new Map<number, number>();
 /** A string (value-format.ts) with a date as in RFC 3339. The time, its seconds and its offset are optional. */
 const DATE =
   /^0\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])(?:[T ](?:[01]\d|2[0-3]):[0-5]\d(?::[0-5]\d(?:\.\d{1,9})?)?(?:Z|[+-](?:[01]\d|2[0-3])(?::?[0-5]\d)?)?)?\0$/;
@@ -72,8 +72,9 @@ class ZoneCalendar {
   groupOf(value: string): string | null {
     const ms = instantOf(value, this);
     if (ms === null) return null;
-    const known = this.#periods.getOrInsertComputed(Math.floor(ms / this.#slotMs), noPeriods);
-    for (const { startMs, endMs, group } of known) if (startMs <= ms && ms < endMs) return group;
+    const slot = Math.floor(ms / this.#slotMs) | 0;
+    const known = this.#periods.get(slot) ?? this.#periods.getOrInsert(slot, []);
+    for (let at = 0; at < known.length; at++) if (known[at]!.startMs <= ms && ms < known[at]!.endMs) return known[at]!.group;
     remember();
     const time = zoned(ms, this.#timeZone);
     const [startMs, endMs] = this.#unit === "hour" ? hourAround(time) : daysAround(time, this.#unit);
@@ -111,12 +112,10 @@ export function instantOf(value: string, calendar?: ZoneCalendar): number | null
     return ms >= FIRST_MS && ms < END_MS ? ms : null;
   }
   if (!DATE.test(value)) return null;
-  const year = CYCLE_YEARS + 100 * pairAt(value, 1) + pairAt(value, 3);
-  const month = pairAt(value, 6) - 1;
+  const month = 12 * (100 * pairAt(value, 1) + pairAt(value, 3)) + pairAt(value, 6) - 1;
   const day = pairAt(value, 9);
-  let ms = Date.UTC(year, month, day);
-  if (day > 28 && ms >= Date.UTC(year, month + 1, 1)) return null;
-  ms -= CYCLE_MS;
+  let ms = startOfMonth(month) + DAY_MS * (day - 1);
+  if (day > 28 && ms >= startOfMonth(month + 1)) return null;
   let at = 11;
   if (value[at] !== "\0") {
     ms += HOUR_MS * pairAt(value, 12) + MINUTE_MS * pairAt(value, 15);
@@ -132,13 +131,13 @@ export function instantOf(value: string, calendar?: ZoneCalendar): number | null
   return ms + (value[at] === "+" ? -MINUTE_MS : MINUTE_MS) * minutes;
 }
 
+function startOfMonth(month: number): number {
+  return MONTHS_MS.get(month) ?? MONTHS_MS.getOrInsert(month, new Date(FIRST_MS).setUTCMonth(month));
+}
+
 /** The number that two digits make. */
 function pairAt(text: string, at: number): number {
   return 10 * (text.charCodeAt(at) - ZERO) + text.charCodeAt(at + 1) - ZERO;
-}
-
-function noPeriods(): Period[] {
-  return [];
 }
 
 function zoned(ms: number, timeZone: string): Temporal.ZonedDateTime {

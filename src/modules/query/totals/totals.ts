@@ -9,7 +9,7 @@ import { byteString } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { willCopy } from "../../../core/read-meter.ts";
 import { quotedKey } from "../../../core/text/shown-bytes.ts";
-import { type Field, pathText } from "../../../indexing/definition.ts";
+import { pathText } from "../../../indexing/definition.ts";
 import { JsonDocument, type QueriedDocument } from "../../../indexing/json-document.ts";
 import type { Part } from "../../../indexing/query-types.ts";
 import type { Version } from "../../../indexing/rows.ts";
@@ -121,6 +121,8 @@ class PartTotals {
   readonly #memory: Pick<Totals, "byteCount">;
   readonly #binning: Binning | null;
   readonly #table: GroupTable<Tally>;
+  /** The groups of bins are few strings, whose hash the runtime keeps. */
+  readonly #binned = new Map<string, Tally>();
   /** Null with `by`. */
   readonly #all: Tally | null;
   #groupCount = 0;
@@ -213,9 +215,10 @@ class PartTotals {
 
   #groupOf(value: string): Tally {
     const { by, bins } = this.#part;
-    const group = this.#binning === null ? value : this.#binning.groupOf(value);
-    if (group === null) throw new UnfitValue(by as Field, bins!.kind === "numbers" ? NO_NUMBER : NO_DATE);
-    return this.#table.at(group);
+    if (this.#binning === null) return this.#table.at(value);
+    const group = this.#binning.groupOf(value);
+    if (group === null) throw new UnfitValue(by!, bins!.kind === "numbers" ? NO_NUMBER : NO_DATE);
+    return this.#binned.get(group) ?? this.#binned.getOrInsert(group, this.#table.at(group));
   }
 
   #addTo(tally: Tally, total: Total): void {
