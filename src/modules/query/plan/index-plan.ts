@@ -20,6 +20,7 @@ import {
   withJoinedTerms,
 } from "../language/where.ts";
 import { meetsTextsOnce, type SearchTerm, termBytesOf } from "../text/posting-lists.ts";
+import { fieldsOf } from "../totals/totals.ts";
 import { missingScan } from "./nulls-last.ts";
 import type { NullsLast, Plan, PostingLists } from "./sources.ts";
 
@@ -147,7 +148,9 @@ function planOn(part: IndexPart, query: Query, mergedMax: number): IndexPlan | n
   // A walk would split each text into words to count it once, unless its entries prove that.
   const isTotal = wanted.kind === "totals";
   if (lists.terms.length === 1 && !(isTotal && !(scan.isExact && meetsTextsOnce(scan)))) return plan;
-  return { ...plan, source: isTotal ? lists : scan, lists };
+  // Lists spare a plain count all values. Other totals read their matches anyway, so they race as a page does.
+  const beginsWithLists = isTotal && (lists.terms.length === 1 || fieldsOf(wanted.parts).length === 0);
+  return { ...plan, source: beginsWithLists ? lists : scan, lists };
 }
 
 /** The first terms of the search in the walked field at this place. */
