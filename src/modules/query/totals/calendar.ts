@@ -74,7 +74,8 @@ class ZoneCalendar {
     if (ms === null) return null;
     const slot = Math.floor(ms / this.#slotMs) | 0;
     const known = this.#periods.get(slot) ?? this.#periods.getOrInsert(slot, []);
-    for (let at = 0; at < known.length; at++) if (known[at]!.startMs <= ms && ms < known[at]!.endMs) return known[at]!.group;
+    for (let at = 0; at < known.length; at++)
+      if (known[at]!.startMs <= ms && ms < known[at]!.endMs) return known[at]!.group;
     remember();
     const time = zoned(ms, this.#timeZone);
     const [startMs, endMs] = this.#unit === "hour" ? hourAround(time) : daysAround(time, this.#unit);
