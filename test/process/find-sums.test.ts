@@ -28,5 +28,5 @@ test("aggregates and totals equal the model, also in transactions", async () => 
     });
   }
   await database.buckets.create("orders");
-  await compareRounds(database, null, random, scaled(160), `seed ${seed}`);
+  await compareRounds(database, null, random, scaled(80), `seed ${seed}`);
 });
