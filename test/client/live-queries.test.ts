@@ -264,10 +264,11 @@ describe.each(["embedded", "connected"])("%s", (way) => {
   });
 });
 
-test("a bucket of the past has no queries", async () => {
+test("a snapshot has no live queries, and a history no queries at all", async () => {
   await using db = await open(":memory:");
   await using snapshot = await db.snapshot();
-  expect("find" in snapshot.bucket("0")).toBe(false);
+  expect(() => snapshot.bucket("0").find({}).live()).toThrow("has no live()");
+  expect("find" in db.bucket("0").at(Date.now())).toBe(false);
 });
 
 longTest("it goes on after its server has restarted on an older copy of the data", async () => {

@@ -3,7 +3,7 @@ import { describe, expect, spyOn, test } from "bun:test";
 import { connect, is } from "../../../src/client.ts";
 import { NodeMoments } from "../../../src/cluster/moments/node-moments.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
-import { StretchWalk } from "../../../src/shard/store/stretch-walk.ts";
+import { StoreRows } from "../../../src/modules/query/shard/store-rows.ts";
 import { NodeIndexes } from "../../../src/modules/query/node.ts";
 import { HOLD_LEASE_MS } from "../../../src/shard/store/query-moments.ts";
 import { keepingRule } from "../../../src/shard/store/keeping-rule.ts";
@@ -169,11 +169,9 @@ describe.each(["single", "spread"])("a %s bucket", (placement) => {
     using _short = shortenStretches(4);
     using _writes = beforeReads(() => db.buckets.embedded.put(keyOf(7), accountOf(7)));
     await db.buckets.client.find({}).count();
-    using visits = spyOn(StretchWalk.prototype, "pass");
-    using offers = spyOn(StretchWalk.prototype, "lead");
+    using visits = spyOn(StoreRows.prototype, "isStepOver");
     expect(await db.buckets.client.find({}).count()).toBe(COUNT);
-    expect(offers).toHaveBeenCalled();
-    expect(visits.mock.calls.length).toBeLessThan(COUNT / 10);
+    expect(visits.mock.calls.length).toBeLessThan(COUNT / 4);
   });
 
   longTest.each(["embedded", "client"])("the queries of a snapshot show its moment: %s", async (way) => {
