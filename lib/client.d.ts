@@ -579,9 +579,13 @@ interface FoundPage<Found> extends Page<Found> {
     /** The values that were read for this page. Far more than its entries show that an index is missing. */
     readonly examined: number;
 }
-/** The type of a field in a group, a minimum or a maximum. A path that the type does not describe may have any. */
+/** The type of a field in a group. A path that the type does not describe may have any. */
 type ResultAt<T, Path> = [ValueAt<T, Path>] extends [never] ? GroupValue : Stored<ValueAt<T, Path>>;
 type Stored<Value> = Value extends Date ? string : Extract<Value, GroupValue>;
+/** The types that the values declare for a field; never if the field may have any. */
+type DeclaredAt<T, Path> = Scalar extends ValueAt<T, Path> ? never : Extract<ValueAt<T, Path>, Scalar>;
+type SumAt<T, Path> = number | (bigint extends DeclaredAt<T, Path> ? bigint : never);
+type ExtremeAt<T, Path> = ([DeclaredAt<T, Path>] extends [never] ? ResultAt<T, Path> : DeclaredAt<T, Path>) | null;
 /** The paths that may lead to a number. */
 type NumberPath<T, Path> = Path extends unknown ? [Extract<ResultAt<T, Path>, number | bigint>] extends [never] ? never : Path : never;
 /**
@@ -591,13 +595,72 @@ type NumberPath<T, Path> = Path extends unknown ? [Extract<ResultAt<T, Path>, nu
 interface Of<T> {
     readonly "~value"?: T;
 }
-type Ungrouped = CallOptions & {
+/** The groups of a total: the values of a field, its ranges, or its periods. A match without the field is in none. */
+type GroupBy<Path> = Path | {
+    readonly field: Path;
+    /** Ascending bounds. The key of a range is its lower bound, which it includes, and -Infinity for the first. */
+    readonly ranges: readonly (number | bigint)[] | readonly (Date | string)[];
+    readonly unit?: never;
+    readonly timeZone?: never;
+} | {
+    /** A date, or a number of milliseconds. The key of a period is its start, as in "2027-01-09T00:00:00+01:00". */
+    readonly field: Path;
+    /** A week begins on Monday. */
+    readonly unit: "day" | "hour" | "month" | "week" | "year";
+    /** Such as "Europe/Vienna". Default: "UTC". */
+    readonly timeZone?: string | undefined;
+    readonly ranges?: never;
+};
+type KeyOfGroup<T, By> = By extends {
+    readonly ranges: readonly (infer Bound)[];
+} ? number | (Bound extends string ? string : Bound extends bigint ? bigint : Bound) : By extends object ? string : ResultAt<T, By>;
+/** Keeps only so many groups with the highest results, highest first. Ties are in the order of their keys. */
+type Top = {
+    readonly top?: number | undefined;
+};
+type NoGroups = {
     readonly by?: undefined;
+    readonly top?: undefined;
 };
-/** Gives one result for each group that `countBy` would form. */
-type GroupedBy<Path> = CallOptions & {
-    readonly by: Path;
+type Ungrouped = CallOptions & NoGroups;
+/** Gives a Map with one result for each group, in the order of the groups. */
+type GroupedBy<By> = CallOptions & Top & {
+    readonly by: By;
 };
+type Functions<T, Path> = {
+    count: true;
+    sum: NumberPath<T, Path>;
+    average: NumberPath<T, Path>;
+    min: Path;
+    max: Path;
+};
+type OneOf<All> = {
+    [Name in keyof All]: Readonly<Pick<All, Name> & {
+        [Other in Exclude<keyof All, Name>]?: never;
+    }>;
+}[keyof All];
+/** One of `count`, `sum`, `average`, `min` and `max`, with the options `by` and `top` of these methods. */
+type TotalPart<T, Path = FieldPath<T>> = OneOf<Functions<T, Path>> & (NoGroups | (Top & {
+    readonly by: GroupBy<Path>;
+}));
+/** Refuses a misspelt option, which the constraint of a type parameter would let pass. */
+type OnlyKnown<Parts> = {
+    readonly [Name in keyof Parts]: {
+        readonly [Option in keyof NonNullable<Parts[Name]>]: Option extends keyof TotalPart<unknown> ? unknown : never;
+    } | undefined;
+};
+type ValueOfPart<T, Part> = Part extends {
+    readonly sum: infer Path;
+} ? SumAt<T, Path> : Part extends {
+    readonly min: infer Path;
+} | {
+    readonly max: infer Path;
+} ? ExtremeAt<T, Path> : Part extends {
+    readonly count: true;
+} ? number : number | null;
+type ResultOfPart<T, Part> = Part extends {
+    readonly by: infer By extends string | object;
+} ? Map<KeyOfGroup<T, By>, ValueOfPart<T, Part>> : Part extends undefined ? undefined : ValueOfPart<T, Part>;
 /**
  * Await it for one page, iterate over it for all entries, or call one of its methods. It sends nothing before that.
  * `Path` are the fields that the methods take, and `T` is the type of the values.
@@ -611,27 +674,38 @@ interface Query<Found, Path = string, T = unknown> extends Promise<FoundPage<Fou
     live(options?: CallOptions): AsyncIterableIterator<FoundPage<Found>>;
     /** Tells how the page would be found, without reading it. The text is for people, and may change in any release. */
     explain(): Promise<string>;
-    /** Counts all matches, whatever the limit, the offset and the cursors are. The totals below cover the same ones. */
-    count(): Promise<number>;
     /**
-     * Counts all matches by their values in a field, in the order of those values. A match without the field is left out,
-     * and one with an array counts for each distinct element. Rejects with TOO_LARGE beyond 10,000 groups.
+     * Computes several totals in one pass and at one moment, and returns each under its name. Like the methods below, it
+     * covers all matches, whatever the limit, the offset and the cursors are.
      */
-    countBy<V, By extends Path, Value extends ResultAt<V, By>>(this: Of<V>, field: By): Promise<Map<Value, number>>;
+    totals<V, const Parts extends {
+        readonly [name: string]: TotalPart<V, Path> | undefined;
+    }>(this: Of<V>, parts: Parts & OnlyKnown<Parts>, options?: CallOptions): Promise<{
+        -readonly [Name in keyof Parts]: ResultOfPart<V, Parts[Name]>;
+    }>;
+    count<V, By extends GroupBy<Path>>(this: Of<V>, options: GroupedBy<By>): Promise<Map<KeyOfGroup<V, By>, number>>;
+    /** Counts all matches. */
+    count(): Promise<number>;
+    /** Counts the matches of each group. One with an array counts for each distinct element. */
+    countBy<V, By extends Path, Value extends ResultAt<V, By>>(this: Of<V>, field: By, options?: CallOptions & Top): Promise<Map<Value, number>>;
+    countBy<V, By extends GroupBy<Path> & object>(this: Of<V>, by: By, options?: CallOptions & Top): Promise<Map<KeyOfGroup<V, By>, number>>;
     /** The program may name the type of the groups itself. */
-    countBy<Value extends GroupValue = GroupValue>(field: Path): Promise<Map<Value, number>>;
-    /** Adds the numbers in a field exactly, also those in an array, and rounds once. It is 0 if there are none. */
-    sum<V>(this: Of<V>, field: NumberPath<V, Path>, options?: Ungrouped): Promise<number>;
-    sum<V, By extends Path>(this: Of<V>, field: NumberPath<V, Path>, options: GroupedBy<By>): Promise<Map<ResultAt<V, By>, number>>;
+    countBy<Value extends GroupValue = GroupValue>(field: Path, options?: CallOptions & Top): Promise<Map<Value, number>>;
+    /**
+     * Adds the numbers in a field exactly, also those in an array, and rounds once. It is 0 if there are none, and a
+     * bigint if one of them is an integer beyond 2^53.
+     */
+    sum<V, Field extends Path = Path>(this: Of<V>, field: Field & NumberPath<V, Path>, options?: Ungrouped): Promise<SumAt<V, Field>>;
+    sum<V, By extends GroupBy<Path>, Field extends Path = Path>(this: Of<V>, field: Field & NumberPath<V, Path>, options: GroupedBy<By>): Promise<Map<KeyOfGroup<V, By>, SumAt<V, Field>>>;
     /** The mean of the numbers that `sum` adds; null if there are none. */
     average<V>(this: Of<V>, field: NumberPath<V, Path>, options?: Ungrouped): Promise<number | null>;
-    average<V, By extends Path>(this: Of<V>, field: NumberPath<V, Path>, options: GroupedBy<By>): Promise<Map<ResultAt<V, By>, number | null>>;
-    /** The first value of a field in the order of `orderBy`; null if there is none. A date is its string. */
-    min<V, Field extends Path>(this: Of<V>, field: Field, options?: Ungrouped): Promise<ResultAt<V, Field> | null>;
-    min<V, Field extends Path, By extends Path>(this: Of<V>, field: Field, options: GroupedBy<By>): Promise<Map<ResultAt<V, By>, ResultAt<V, Field> | null>>;
+    average<V, By extends GroupBy<Path>>(this: Of<V>, field: NumberPath<V, Path>, options: GroupedBy<By>): Promise<Map<KeyOfGroup<V, By>, number | null>>;
+    /** The first value of a field in the order of `orderBy`; null if there is none. It is a Date if a read gives one. */
+    min<V, Field extends Path>(this: Of<V>, field: Field, options?: Ungrouped): Promise<ExtremeAt<V, Field>>;
+    min<V, Field extends Path, By extends GroupBy<Path>>(this: Of<V>, field: Field, options: GroupedBy<By>): Promise<Map<KeyOfGroup<V, By>, ExtremeAt<V, Field>>>;
     /** Like `min`, for the last value. */
-    max<V, Field extends Path>(this: Of<V>, field: Field, options?: Ungrouped): Promise<ResultAt<V, Field> | null>;
-    max<V, Field extends Path, By extends Path>(this: Of<V>, field: Field, options: GroupedBy<By>): Promise<Map<ResultAt<V, By>, ResultAt<V, Field> | null>>;
+    max<V, Field extends Path>(this: Of<V>, field: Field, options?: Ungrouped): Promise<ExtremeAt<V, Field>>;
+    max<V, Field extends Path, By extends GroupBy<Path>>(this: Of<V>, field: Field, options: GroupedBy<By>): Promise<Map<KeyOfGroup<V, By>, ExtremeAt<V, Field>>>;
     /**
      * Deletes the entries that a loop would give, and returns their number. It leaves a value alone that has stopped
      * matching. It works page by page, and is atomic only in a transaction.
@@ -1951,6 +2025,9 @@ type CountOptions<K = string> = KeyOptions & Pick<ScanOptions<K>, "end" | "prefi
 interface PastBucket<T, K = string> extends Pick<Bucket<T, K>, "call" | "get" | "getMany" | "getManyVersioned" | "getVersioned" | "has" | "metadata" | "name" | "path" | "scan" | "scanPage"> {
     count(options?: CountOptions<K>): Promise<number>;
 }
+/** Its queries use the indexes that were ready at the snapshot. They refuse `live`, `delete` and `explain`. */
+interface SnapshotBucket<T, K = string> extends PastBucket<T, K>, Pick<Bucket<T, K>, "find"> {
+}
 /**
  * All buckets at one moment. The database retains replaced values until the snapshot is closed or is older than the
  * setting `snapshotAgeMs`.
@@ -1959,8 +2036,8 @@ interface Snapshot extends AsyncDisposable {
     /** The snapshot shows exactly the writes up to and including this version. */
     readonly version: Version;
     readonly time: Date;
-    bucket<T, K = string>(name: NameIfJsonChanges<T>, options?: PlainJson<BucketOptions<T, K>>): PastBucket<AsJson<T>, K>;
-    bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): PastBucket<T, K>;
+    bucket<T, K = string>(name: NameIfJsonChanges<T>, options?: PlainJson<BucketOptions<T, K>>): SnapshotBucket<AsJson<T>, K>;
+    bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): SnapshotBucket<T, K>;
     /** Releases the snapshot. It never rejects: if no node answers, the snapshot ends when its lease expires. */
     close(): Promise<void>;
 }
@@ -2332,4 +2409,4 @@ declare function decodeTuple(key: Uint8Array): Tuple;
 declare function structured<T>(): Codec<T>;
 
 export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, DuplicateError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, LeaseLostError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PermanentJobError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SchemaViolationError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, is, json, structured, text, trusted };
-export type { AlterOptions, AnyOperators, AsJson, Batch, BatchError, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseMessages, DatabaseQueues, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, Job, JobAdds, JobCounts, JobInfo, JobListOptions, JobOptions, JobState, JobWorker, JsonInput, JsonSchema, Key, KeyEntry, KeyFor, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, Marked, MemberInfo, MemberSet, Message, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NameIfJsonChanges, NearestOptions, Neighbour, OnlyOperators, Operators, OrderField, Page, PageOptions, PastBucket, PastTime, PlainJson, PlanOptions, PrefixFor, PublishOptions, PutOptions, Query, Queue, QueueOptions, ReadMode, ReadOptions, Retry, ScanOptions, ScheduleInfo, ScheduleOptions, SchemaCheckOptions, SchemaInput, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, SubscribeOptions, Subscription, TlsOptions, Transaction, TransactionBucket, TransactionQueue, TransactionQueues, TransactionScanOptions, TrustOptions, Trusted, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, WorkOptions, WorkerCloseOptions };
+export type { AlterOptions, AnyOperators, AsJson, Batch, BatchError, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseMessages, DatabaseQueues, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GroupBy, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, Job, JobAdds, JobCounts, JobInfo, JobListOptions, JobOptions, JobState, JobWorker, JsonInput, JsonSchema, Key, KeyEntry, KeyFor, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, Marked, MemberInfo, MemberSet, Message, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NameIfJsonChanges, NearestOptions, Neighbour, OnlyOperators, Operators, OrderField, Page, PageOptions, PastBucket, PastTime, PlainJson, PlanOptions, PrefixFor, PublishOptions, PutOptions, Query, Queue, QueueOptions, ReadMode, ReadOptions, Retry, ScanOptions, ScheduleInfo, ScheduleOptions, SchemaCheckOptions, SchemaInput, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SnapshotBucket, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, SubscribeOptions, Subscription, TlsOptions, TotalPart, Transaction, TransactionBucket, TransactionQueue, TransactionQueues, TransactionScanOptions, TrustOptions, Trusted, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, WorkOptions, WorkerCloseOptions };

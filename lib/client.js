@@ -1910,7 +1910,7 @@ var init_known_options = __esm(() => {
     until: CURSOR,
     scan: FLAG
   };
-  AGGREGATE = { ...CALL, by: TEXT };
+  AGGREGATE = { ...CALL, by: either(TEXT, OBJECT), top: NUMBER };
   VALUES = { codec: CODEC, schema: ANY, keys: TEXT };
   PUBLISH = { ...CALL, bucket: BUCKET, codec: CODEC };
   SECRET = either(TEXT, BYTES2);
@@ -1935,6 +1935,7 @@ var init_known_options = __esm(() => {
     changes: { ...CALL, ...RANGE },
     versions: { ...CALL, limit: NUMBER, before: either(BIGINT, TEXT) },
     find: FIND,
+    "find(…).count": AGGREGATE,
     "find(…).sum": AGGREGATE,
     "find(…).min": AGGREGATE,
     "find(…).max": AGGREGATE,
@@ -3553,10 +3554,15 @@ var init_find_request_format = __esm(() => {
     countFoundBy: [71, { deadlineMs, bucket: bucket2, field: name, ...QUERY }],
     aggregate: [105, { deadlineMs, bucket: bucket2, ...AGGREGATE2 }],
     explain: [111, { deadlineMs, bucket: bucket2, ...OPTIONS2 }],
+    totals: [112, { deadlineMs, bucket: bucket2, parts: text3(U32_MAX), ...OPTIONS2 }],
     findIn: [98, { deadlineMs, transaction: count, bucket: bucket2, ...QUERY }],
     countFoundIn: [99, { deadlineMs, transaction: count, bucket: bucket2, ...QUERY }],
     countFoundByIn: [100, { deadlineMs, transaction: count, bucket: bucket2, field: name, ...QUERY }],
-    aggregateIn: [106, { deadlineMs, transaction: count, bucket: bucket2, ...AGGREGATE2 }]
+    aggregateIn: [106, { deadlineMs, transaction: count, bucket: bucket2, ...AGGREGATE2 }],
+    totalsIn: [113, { deadlineMs, transaction: count, bucket: bucket2, parts: text3(U32_MAX), ...OPTIONS2 }],
+    findAt: [114, { deadlineMs, snapshot: unsigned64, bucket: bucket2, ...OPTIONS2 }],
+    countFoundAt: [115, { deadlineMs, snapshot: unsigned64, bucket: bucket2, ...OPTIONS2 }],
+    totalsAt: [116, { deadlineMs, snapshot: unsigned64, bucket: bucket2, parts: text3(U32_MAX), ...OPTIONS2 }]
   };
 });
 
@@ -4112,7 +4118,8 @@ class PageBuffer {
     copyBytes(this.values, 0, values.length, values, 0);
     const entries = [];
     for (let at = 0;at < count; at++) {
-      const value = values.subarray(valueStarts[at], valueStarts[at + 1] - 1);
+      const end = valueStarts[at + 1] - 1;
+      const value = valueStarts[at] === end ? EMPTY_BYTES : values.subarray(valueStarts[at], end);
       entries.push({ key: this.keyAt(at), value, expiryMs: expiries[at] });
     }
     return entries;
@@ -4535,6 +4542,13 @@ var init_binary_reply_format = __esm(() => {
       {
         result: orNil(text3(U32_MAX)),
         groups: listOf(struct({ value: text3(U32_MAX), result: text3(U32_MAX) })),
+        index: orNil(words)
+      }
+    ],
+    totaled: [
+      176,
+      {
+        parts: listOf(struct({ name: words, values: orNil(listOf(text3(U32_MAX))), results: listOf(text3(U32_MAX)) })),
         index: orNil(words)
       }
     ]
@@ -6791,7 +6805,7 @@ function jsonCounts(counts) {
   return withToJson(counts, () => {
     const sums = new Map;
     for (const [group, count] of counts)
-      sums.set(String(group), (sums.get(String(group)) ?? 0) + count);
+      sums.set(nameOf(group), (sums.get(nameOf(group)) ?? 0) + count);
     return Object.fromEntries(sums);
   });
 }
@@ -6799,13 +6813,16 @@ function jsonGroups(results) {
   return withToJson(results, () => {
     const fields = new Map;
     for (const [group, result] of results) {
-      let name = String(group);
+      let name = nameOf(group);
       while (fields.has(name))
         name = JSON.stringify(name);
       fields.set(name, textIfBigint(result));
     }
     return Object.fromEntries(fields);
   });
+}
+function nameOf(group) {
+  return group instanceof Date ? group.toJSON() : String(group);
 }
 function withToJson(result, value) {
   if (Array.isArray(result) || result.constructor === Object)
@@ -7424,6 +7441,9 @@ class KeyCalls {
   }
   query(fields, options, type) {
     return this.caller.perform(bucketRead(this.caller, { bucket: this.bucket, ...fields }), options, [type]);
+  }
+  querySeries(run) {
+    return run(this);
   }
   write(operation, options, ...types) {
     return this.send(operation, false, options, types);
@@ -9249,6 +9269,9 @@ class Values {
   get isPlainJson() {
     return this.#codec.decode === decodeJson && this.#schema === null && !this.#hasTuples;
   }
+  get dateSource() {
+    return this.#schema ?? (this.#allocates || this.#codec === bytes ? null : this.#codec);
+  }
   get hasSchema() {
     return this.#schema !== null;
   }
@@ -10504,67 +10527,189 @@ var init_paged_items = __esm(() => {
   };
 });
 
+// src/client/find/date-fields.ts
+async function isDateField(matches, field, results) {
+  const { calls, values, options } = matches;
+  const { dateSource } = values;
+  if (dateSource === null || !results.some(dateOfJson))
+    return false;
+  const verdicts = VERDICTS.get(dateSource) ?? new Map;
+  const known = verdicts.get(field);
+  if (known !== undefined)
+    return known;
+  const { where = {}, prefix, index, timeoutMs, signal, traceparent } = options;
+  const withDates = { ...where, $and: [...where["$and"] ?? [], { [field]: DATE_RANGE }] };
+  const query = { where: withDates, prefix, index, timeoutMs, signal, traceparent, scan: true };
+  const { entries } = await fetchFound(calls, STORED2, { ...query, limit: SAMPLE_ENTRIES_MAX });
+  if (entries.length === 0)
+    return null;
+  const decode = async ({ value, key }) => values.decode(value, key);
+  const sample = await Promise.allSettled(entries.map(decode));
+  const valid = sample.filter((one) => one.status === "fulfilled");
+  const verdict = valid.some(({ value }) => hasDateAt(value, field.split(".")));
+  if (valid.length > 0 && verdicts.size < REMEMBERED_FIELDS_MAX)
+    VERDICTS.set(dateSource, verdicts.set(field, verdict));
+  return verdict;
+}
+function dateOfJson(json) {
+  const date = /^"\d{4}-\d\d-\d\d/.test(json) ? new Date(JSON.parse(json)) : null;
+  return date === null || Number.isNaN(date.getTime()) ? null : date;
+}
+function hasDateAt(value, path) {
+  if (Array.isArray(value))
+    return value.some((item) => hasDateAt(item, path));
+  if (path.length === 0)
+    return value instanceof Date;
+  return hasDateAt(value?.[path[0]], path.slice(1));
+}
+var SAMPLE_ENTRIES_MAX = 8, REMEMBERED_FIELDS_MAX = 256, DATE_RANGE, VERDICTS;
+var init_date_fields = __esm(() => {
+  init_found_pages();
+  DATE_RANGE = { gte: "0", lt: ":" };
+  VERDICTS = new WeakMap;
+});
+
 // src/client/find/totals.ts
-async function countFound(calls, options) {
-  const query = { type: "countFound", takesMissing: true, ...wireOptions({ ...options, ...UNPAGED }) };
+async function totalsOf(matches, parts) {
+  if (typeof parts !== "object" || parts === null || Array.isArray(parts) || parts instanceof Promise)
+    throw new InvalidArgumentError("totals takes an object of parts, such as { all: { count: true } }");
+  if (Object.keys(Object.getPrototypeOf(parts) ?? {}).length > 0)
+    throw new InvalidArgumentError('totals takes no inherited parts; write a part with that name as ["__proto__"]');
+  const named = Object.entries(parts).filter(([, part]) => part !== undefined);
+  const results = await resultsOf(matches, named, null);
+  const all = Object.fromEntries(named.map(([name], at) => [name, results[at]]));
+  return Object.hasOwn(all, "toJSON") || !results.some((one) => typeof one === "bigint") ? all : jsonFields(all);
+}
+async function totalOf(matches, name, part) {
+  const { [name]: field, by = null, top } = part;
+  const isPrevious = top === undefined && (by === null || typeof by === "string");
+  const fallback = isPrevious ? (asked) => askPreviousRelease(asked, name, field, by) : null;
+  return (await resultsOf(matches, [[name, part]], fallback))[0];
+}
+async function countOf({ calls, options }) {
+  const query = { type: "countFound", takesMissing: true, ...filterOf(options) };
   return (await calls.query(query, options, "counted")).count;
 }
-async function countFoundBy(calls, options, field) {
-  const selection = wireOptions({ ...options, ...UNPAGED });
-  const query = { type: "countFoundBy", field: checkedText(field), takesMissing: true, ...selection };
-  const { groups } = await calls.query(query, options, "grouped");
-  return addedByGroup(groups.map(({ value, count }) => [value, count]));
+function filterOf(options) {
+  return wireOptions({ ...options, ...UNPAGED });
 }
-async function aggregateFound(calls, options, name, field, given = {}) {
-  const { by, ...terms } = checkOptions(`find(…).${name}`, given);
-  const asked = { function: name, field: checkedText(field), by: by === undefined ? null : checkedText(by) };
-  const query = { type: "aggregate", ...asked, ...wireOptions({ ...options, ...UNPAGED }) };
-  const { result, groups } = await calls.query(query, { ...options, ...terms }, "aggregated");
-  const resultOf = name === "min" || name === "max" ? scalarOf : JSON.parse;
+function resultsOf(matches, named, fallback) {
+  const { options } = matches;
+  const query = {
+    type: "totals",
+    parts: jsonOf(Object.fromEntries(named), ".parts", 0),
+    ...filterOf(options)
+  };
+  const readers = named.map(([name, part]) => readerOf(checkedText(name), part));
+  const ask = async (asked) => {
+    try {
+      const { parts } = await asked.calls.query(query, options, "totaled");
+      return readers.map(({ name }) => parts.find((part) => part.name === name));
+    } catch (cause) {
+      if (!(cause instanceof ProtocolError && isOutdated(cause)))
+        throw cause;
+      if (fallback === null)
+        throw new ProtocolError(OUTDATED, cause.retry, cause);
+      return fallback(asked);
+    }
+  };
+  return matches.calls.querySeries((calls) => readAnswers({ ...matches, calls }, readers, ask));
+}
+async function askPreviousRelease(matches, name, field, by) {
+  const { calls, options } = matches;
+  if (name === "count") {
+    const query = { type: "countFoundBy", field: by, takesMissing: true, ...filterOf(options) };
+    const { groups } = await calls.query(query, options, "grouped");
+    return [{ values: groups.map((one) => one.value), results: groups.map((one) => String(one.count)) }];
+  }
+  const query = { type: "aggregate", function: name, field, by, ...filterOf(options) };
+  const { result, groups } = await calls.query(query, options, "aggregated");
   if (result !== null)
-    return resultOf(result);
-  if (name === "sum")
-    return addedByGroup(groups.map((one) => [one.value, JSON.parse(one.result)]));
-  const results = new Map;
-  for (const { value, result } of groups) {
-    const group = scalarOf(value);
-    results.set(results.has(group) ? value : group, resultOf(result));
-  }
-  return jsonGroups(results);
+    return [{ values: null, results: [result] }];
+  return [{ values: groups.map((one) => one.value), results: groups.map((one) => one.result) }];
 }
-function addedByGroup(groups) {
-  const amounts = new Map;
-  for (const [json, amount] of groups) {
-    const group = scalarOf(json);
-    amounts.set(group, (amounts.get(group) ?? 0) + amount);
+async function readAnswers(matches, readers, ask) {
+  for (let runCount = 1;; runCount++) {
+    const answers = await ask(matches);
+    const results = [];
+    for (const [at, reader] of readers.entries()) {
+      const { extremeField } = reader;
+      const answer = answers[at];
+      const hasDates = extremeField !== null && await isDateField(matches, extremeField, answer.results);
+      if (hasDates === null && runCount < RUNS_MAX2)
+        break;
+      results.push(resultOf2(reader, answer, hasDates === true));
+    }
+    if (results.length === readers.length)
+      return results;
   }
-  return jsonCounts(amounts);
+}
+function readerOf(name, part) {
+  const extremeField = part?.min ?? part?.max;
+  const ranges = part?.by?.ranges;
+  return {
+    name,
+    extremeField: typeof extremeField === "string" ? extremeField : null,
+    isAdditive: (part?.count ?? part?.sum) !== undefined,
+    bounds: Array.isArray(ranges) ? new Map(ranges.map((one) => [scalarOf(jsonOf(one, "", 0)), one])) : null
+  };
+}
+function resultOf2({ extremeField, isAdditive, bounds }, answer, hasDates) {
+  const parse = extremeField === null ? amountOf : hasDates ? dateOrScalarOf : scalarOf;
+  if (answer.values === null)
+    return parse(answer.results[0]);
+  const results = new Map;
+  let areAllAmounts = isAdditive;
+  for (const [at, value] of answer.values.entries()) {
+    const scalar = scalarOf(value);
+    const group = bounds === null ? scalar : bounds.get(scalar) ?? scalar ?? Number.NEGATIVE_INFINITY;
+    const result = parse(answer.results[at]);
+    const earlier = results.get(group);
+    areAllAmounts &&= typeof result === "number";
+    if (earlier === undefined)
+      results.set(group, result);
+    else if (isAdditive && typeof earlier === "number" && typeof result === "number")
+      results.set(group, earlier + result);
+    else
+      results.set(value, result);
+  }
+  return areAllAmounts ? jsonCounts(results) : jsonGroups(results);
+}
+function amountOf(json) {
+  return json.endsWith("n") ? BigInt(json.slice(0, -1)) : JSON.parse(json);
 }
 function scalarOf(json) {
   return /^-?\d+$/.test(json) && !Number.isSafeInteger(Number(json)) ? BigInt(json) : JSON.parse(json);
 }
-var UNPAGED;
+function dateOrScalarOf(json) {
+  return dateOfJson(json) ?? scalarOf(json);
+}
+var UNPAGED, RUNS_MAX2 = 3, OUTDATED = "the node runs 0.11.0, which has no totals(), top, ranges or units; upgrade every member";
 var init_totals = __esm(() => {
   init_codec();
-  init_known_options();
+  init_errors2();
   init_result_json();
+  init_retry_policy();
+  init_date_fields();
   init_query_json();
   UNPAGED = { limit: undefined, offset: undefined, after: undefined, before: undefined, until: undefined };
 });
 
 // src/client/find/queries.ts
-function termsOf(call, argument) {
+function termsOf(call, argument, grouping = []) {
   if (argument === undefined || argument === null || typeof argument === "number" || typeof argument === "boolean")
     return {};
   const isFilter = !isReadable(argument) || NARROWING_OPTIONS2.some((name) => hasOption(argument, name));
-  if (isFilter || Object.keys(argument).some((name) => !CALL_OPTIONS.some((known) => known === name)))
+  const isKnown = (name) => grouping.includes(name) || CALL_OPTIONS.some((known) => known === name);
+  if (isFilter || !Object.keys(argument).every(isKnown))
     throw new InvalidArgumentError(`${call} takes no filter; write find({ where }).${call}; nothing was changed`);
-  return checkOptions("call", argument);
+  return checkOptions(grouping.length > 0 ? "find(…).count" : "call", argument);
 }
-var BucketQuery;
+var GROUPING, BucketQuery;
 var init_queries = __esm(() => {
   init_bytes();
   init_captured();
+  init_codec();
   init_errors2();
   init_known_options();
   init_narrowing();
@@ -10578,6 +10723,7 @@ var init_queries = __esm(() => {
   init_stored_page();
   init_query_json();
   init_totals();
+  GROUPING = ["by", "top"];
   BucketQuery = class BucketQuery {
     [Symbol.toStringTag] = "Query";
     #calls;
@@ -10629,12 +10775,18 @@ var init_queries = __esm(() => {
       const request = bucketRead(caller, { type: "explain", bucket, ...wireOptions(options) });
       return JSON.parse(text((await caller.perform(request, options, ["document"])).json));
     }
+    async totals(parts, argument) {
+      return await totalsOf(this.#matches(termsOf("totals(parts)", argument)), parts);
+    }
     async count(argument) {
-      return countFound(this.#calls, { ...this.#checked(), ...termsOf("count()", argument) });
+      const { by, top, ...terms } = termsOf("count()", argument, GROUPING);
+      const matches = this.#matches(terms);
+      const isPlain = by === undefined && top === undefined;
+      return await (isPlain ? countOf(matches) : totalOf(matches, "count", { count: true, by, top }));
     }
     async countBy(field, argument) {
-      const options = { ...this.#checked(), ...termsOf("countBy(field)", argument) };
-      return await countFoundBy(this.#calls, options, field);
+      const by = typeof field === "object" && field !== null ? field : checkedText(field);
+      return this.count({ ...termsOf("countBy(field)", argument, ["top"]), by });
     }
     sum(field, options) {
       return this.#aggregate("sum", field, options);
@@ -10654,8 +10806,12 @@ var init_queries = __esm(() => {
       const target = { calls: this.#calls, database: this.#database };
       return this.#calls.wholeWrite(this.#options, (options) => deleteFound(target, options, terms, this.#fetch));
     }
-    async #aggregate(name, field, options) {
-      return await aggregateFound(this.#calls, this.#checked(), name, field, options);
+    async #aggregate(name, field, options = {}) {
+      const { by, top, ...terms } = checkOptions(`find(…).${name}`, options);
+      return await totalOf(this.#matches(terms), name, { [name]: checkedText(field), by, top });
+    }
+    #matches(terms) {
+      return { calls: this.#calls, values: this.#values, options: { ...this.#checked(), ...terms } };
     }
     async #page() {
       const options = this.#checked();
@@ -10663,8 +10819,6 @@ var init_queries = __esm(() => {
       return isFinished(page) ? page : decodedPage(this.#values, page, options);
     }
     #checked() {
-      if (!this.#calls.isInTransaction)
-        this.#calls.requirePresent();
       refuseStructured(this.#values.codecName);
       const options = checkConditions(checkOptions("find", this.#options));
       const { after, before, until } = options;
@@ -11207,7 +11361,7 @@ function pointOf(time) {
 function timeOfVersion(version) {
   return new Date(Number(version >> 16n));
 }
-var PastCalls;
+var OUTDATED2 = "the node runs 0.11.0, whose snapshots have no queries; upgrade every member", PastCalls;
 var init_past_calls = __esm(() => {
   init_retrying_caller();
   init_errors2();
@@ -11246,6 +11400,14 @@ var init_past_calls = __esm(() => {
         request: (deadlineMs) => ({ type: "readAt", deadlineMs, bucket: this.bucket, at, operations })
       };
       return (await this.caller.perform(call, options, ["results"])).results;
+    }
+    async query(fields, options, type) {
+      const request = { ...fields, type: `${fields.type}At`, snapshot: this.#point().value };
+      try {
+        return await super.query(request, options, type);
+      } catch (cause) {
+        throw cause instanceof ProtocolError && isOutdated(cause) ? new ProtocolError(OUTDATED2, cause.retry, cause) : cause;
+      }
     }
     pages(options, since) {
       this.caller.outerCalls.noteCall();
@@ -11330,7 +11492,16 @@ function pastBucket(reader, calls, values) {
     count: (options) => calls.count(options)
   };
 }
+function snapshotBucket(reader, calls, values) {
+  const refuse = () => {
+    throw new InvalidArgumentError("a query of a snapshot has no live(), delete() or explain(); nothing was changed");
+  };
+  const ofPresent = { live: refuse, delete: async () => refuse(), explain: async () => refuse() };
+  const find = (options) => Object.assign(reader.find(options), ofPresent);
+  return { ...pastBucket(reader, calls, values), find };
+}
 var init_past_bucket = __esm(() => {
+  init_errors2();
   init_ranges();
 });
 
@@ -12552,7 +12723,7 @@ var init_held_snapshot = __esm(() => {
       if (this.#isGuarded)
         this.#caller.outerCalls.noteRead(name);
       const calls = new PastCalls(this.#caller, name, () => this.#point());
-      return pastBucket(new TypedBucket(calls, values), calls, values);
+      return snapshotBucket(new TypedBucket(calls, values), calls, values);
     }
     close() {
       clearInterval(this.#timer);
@@ -13851,9 +14022,12 @@ class TransactionAttempt {
       this.#takenCount += 1;
     return isTaken;
   }
-  async ask(request, type) {
+  ask(request, type) {
+    return this.askInSeries(() => this.link.reply(request, type));
+  }
+  async askInSeries(run) {
     this.#requestCount += 1;
-    return this.inOrder(() => this.link.reply(request, type));
+    return this.inOrder(run);
   }
   begin() {
     return this.inOrder(() => this.link.begin());
@@ -14532,7 +14706,7 @@ class AttemptView {
   bucket(bucket, options = {}) {
     checkOptions(bucket instanceof TypedBucket ? "a handle in a transaction" : "tx.bucket", options);
     const values = bucket instanceof TypedBucket ? TypedBucket.valuesOf(bucket) : new Values(options);
-    const name = nameOf(bucket);
+    const name = nameOf2(bucket);
     this.#only = (this.#only ?? name) === name && this.#only !== null ? name : null;
     const handle = new AttemptBucket(new AttemptCalls(this.#caller, name, this.#run), values);
     return new Proxy(handle, this.#gate);
@@ -14559,7 +14733,7 @@ class AttemptView {
     const named = options.bucket ?? this.#only ?? undefined;
     if (named === undefined)
       throw new InvalidArgumentError("name the bucket of the keys: tx.lock(keys, { bucket })");
-    const lock = { type: "lock", ...this.#run.head, bucket: nameOf(named), isShared: options.shared === true };
+    const lock = { type: "lock", ...this.#run.head, bucket: nameOf2(named), isShared: options.shared === true };
     const all = checkedList(keys, "keys").map(keyBytes);
     for (let start = 0;start < all.length; start += TRANSACTION_LOCKS_MAX + 1) {
       await this.#run.ask({ ...lock, keys: all.slice(start, start + TRANSACTION_LOCKS_MAX + 1) }, "done");
@@ -14583,7 +14757,7 @@ class CallGate {
     };
   }
 }
-function nameOf(bucket) {
+function nameOf2(bucket) {
   return checkedText(typeof bucket === "object" ? bucket?.name : bucket);
 }
 var AttemptBucket, AttemptCalls;
@@ -14661,10 +14835,13 @@ var init_attempt_view = __esm(() => {
         throw new InvalidArgumentError("a transaction has no batches: all its writes are atomic");
       return Promise.all(operations.map((operation) => this.attempt.operate(this.bucket, operation)));
     }
-    async query(fields, _options, type) {
+    query(fields, options, type) {
+      return this.querySeries((querier) => querier.query(fields, options, type));
+    }
+    querySeries(run) {
       const { attempt, bucket } = this;
-      const request = { ...fields, ...attempt.head, bucket, type: `${fields.type}In` };
-      return attempt.ask(request, type);
+      const query = (fields, _options, type) => attempt.link.reply({ ...fields, ...attempt.head, bucket, type: `${fields.type}In` }, type);
+      return attempt.askInSeries(() => run({ query }));
     }
     requirePresent() {
       throw new InvalidArgumentError("a transaction has no nearest, verified reads, proofs or lists of records");
