@@ -2,6 +2,7 @@
  * Tells whether the minimum or maximum of a field is a Date. A schema reveals its dates only in a whole value
  * (stored-dates.ts), so one match is read. The verdict is remembered with the schema.
  */
+import { type PathStep, parsePath, WILDCARD } from "../../core/text/json-path.ts";
 import type { Querier } from "../key-calls.ts";
 import type { Values } from "../values.ts";
 import { type AnyFind, fetchFound, STORED } from "./found-pages.ts";
@@ -41,7 +42,7 @@ export async function isDateField(
   const decode = async ({ value, key }: ScanReplyEntry): Promise<unknown> => values.decode(value, key);
   const sample = await Promise.allSettled((entries as ScanReplyEntry[]).map(decode));
   const valid = sample.filter((one) => one.status === "fulfilled");
-  const verdict = valid.some(({ value }) => hasDateAt(value, field.split(".")));
+  const verdict = valid.some(({ value }) => hasDateAt(value, parsePath(field.replace(WILDCARD, ""))!));
   if (valid.length > 0 && verdicts.size < REMEMBERED_FIELDS_MAX) VERDICTS.set(dateSource, verdicts.set(field, verdict));
   return verdict;
 }
@@ -52,8 +53,8 @@ export function dateOfJson(json: string): Date | null {
   return date === null || Number.isNaN(date.getTime()) ? null : date;
 }
 
-function hasDateAt(value: unknown, path: readonly string[]): boolean {
-  if (Array.isArray(value)) return value.some((item) => hasDateAt(item, path));
+function hasDateAt(value: unknown, path: readonly PathStep[]): boolean {
+  if (Array.isArray(value) && typeof path[0] !== "number") return value.some((item) => hasDateAt(item, path));
   if (path.length === 0) return value instanceof Date;
   return hasDateAt((value as Readonly<Record<string, unknown>> | null | undefined)?.[path[0]!], path.slice(1));
 }

@@ -15,6 +15,8 @@ const CLOSE_BRACKET = 0x5d;
 
 const DECODER = new TextDecoder("utf-8", { fatal: true });
 const STEP = /(?:^|\.)([^.[\]]+)|\[(0|[1-9]\d*)\]|\[("(?:[^"\\]|\\.)*")\]/gy;
+/** The field of a query may have these. They change nothing, because its path enters every array anyway. */
+export const WILDCARD = /\[\*\]|\.\*(?=$|[.[])/g;
 
 export type PathStep = string | number;
 

@@ -14,6 +14,7 @@ import {
 } from "../../../wire/find-request-format.ts";
 import { type AskedPart, parseParts, plainPart } from "../language/parts.ts";
 import { sentOptions } from "../language/sent-options.ts";
+import type { PartResult } from "../totals/totals.ts";
 import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } from "./indexes.ts";
 import { nearest } from "./nearest.ts";
 import { explain, find, findSent, type SentQuery, type Totaled, totalsOf } from "./queries.ts";
@@ -160,10 +161,17 @@ export function totalReply(
     return values === null
       ? { type: "counted", count: Number(results[0]), index }
       : { type: "grouped", groups: values.map((value, at) => ({ value, count: Number(results[at]) })), index };
-  // This reply has only JSON, and no mark of a bigint.
-  const resultAt = (at: number): string => results[at]!.replace(/n$/, "");
+  return { type: "aggregated", ...shownTotal(parts[0]!), index };
+}
+
+/** Values and results are JSON. With `by`, `result` is null. */
+export type ShownTotal = Pick<Extract<BinaryReply, { type: "aggregated" }>, "result" | "groups">;
+
+/** JSON has no bigints, so a sum loses that mark and keeps its digits. */
+export function shownTotal({ values, results }: PartResult): ShownTotal {
+  const resultAt = (at: number): string => results[at]!.replace(/ ?n$/, "");
   const groups = values?.map((value, at) => ({ value, result: resultAt(at) })) ?? [];
-  return { type: "aggregated", result: values === null ? resultAt(0) : null, groups, index };
+  return { result: values === null ? resultAt(0) : null, groups };
 }
 
 /** Throws INVALID_ARGUMENT and TOO_LARGE. */

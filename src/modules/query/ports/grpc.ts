@@ -5,7 +5,8 @@ import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
 import { AGGREGATE_FUNCTIONS } from "../../../wire/find-request-format.ts";
 import { PAGE_BYTES_MAX } from "../language/query.ts";
 import { parseObject } from "../language/sent-options.ts";
-import { askAbout, parsedIndex, shownTotal } from "./http-calls.ts";
+import { shownTotal } from "./binary.ts";
+import { askAbout, parsedIndex } from "./http-calls.ts";
 import { entryMessage } from "../../../server/grpc/entry-message.ts";
 import type { CallerOf, Methods } from "../../../server/grpc/database-service.ts";
 

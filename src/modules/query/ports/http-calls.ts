@@ -69,19 +69,6 @@ export function jsonOf(options: unknown): string {
   }
 }
 
-/** Values and results are JSON. With `by`, `result` is null. */
-export type ShownTotal = Pick<Extract<BinaryReply, { type: "aggregated" }>, "result" | "groups">;
-
-/** JSON has no bigints, so a sum loses that mark and keeps its digits. */
-export function shownTotal({
-  values,
-  results,
-}: Extract<BinaryReply, { type: "totaled" }>["parts"][number]): ShownTotal {
-  const plain = results.map((json) => (json.endsWith("n") ? json.slice(0, -1) : json));
-  const groups = (values ?? []).map((value, at) => ({ value, result: plain[at]! }));
-  return { result: values === null ? plain[0]! : null, groups };
-}
-
 /** The status of an index, with its definition parsed. */
 export function parsedIndex({ definition, ...status }: ReplyIndex) {
   const { fields, unique, separate, on }: ShownDefinition = JSON.parse(definition);

@@ -28,10 +28,11 @@ const LONG_POWERS = new Map<number, bigint>();
 const [EXPONENT_FROM, DOUBLE_DIGITS_MAX] = [1e21, 17];
 
 /**
- * The integers of a sum: all are safe, or some are large doubles, or some are bigints. That depends on their values and
- * not on their notation, which an entry lacks. The numbers travel in the answer of a step. 0.11.0 always sends 0.
+ * The integers of a sum: all are safe, or some are large doubles, or some are bigints. JSON writes the double 1e20
+ * like the bigint, so it may be either. That depends on their values and not on their notation, which an entry lacks.
+ * The numbers travel in the answer of a step. 0.11.0 always sends 0.
  */
-export const Integers = { doubles: 0, safe: 1, bigints: 2 } as const;
+export const Integers = { doubles: 0, safe: 1, either: 2, bigints: 3 } as const;
 export type Integers = (typeof Integers)[keyof typeof Integers];
 
 export class DecimalSum {
@@ -91,11 +92,13 @@ export class DecimalSum {
     this.#addLong(BigInt(sign + digits.slice(first, end)), end - pointAt);
     const size = end > pointAt ? 0 : Math.abs(Number(json));
     if (size <= Number.MAX_SAFE_INTEGER) return;
-    this.addIntegers(size >= EXPONENT_FROM && end - first <= DOUBLE_DIGITS_MAX ? Integers.doubles : Integers.bigints);
+    const own = digits.slice(first, end);
+    if (size >= EXPONENT_FROM) this.addIntegers(own.length > DOUBLE_DIGITS_MAX ? Integers.bigints : Integers.doubles);
+    else this.addIntegers(String(size) === own.padEnd(pointAt - first, "0") ? Integers.either : Integers.bigints);
   }
 
   addIntegers(integers: Integers): void {
-    if (this.integers === Integers.safe || integers === Integers.bigints) this.integers = integers;
+    if (this.integers === Integers.safe || integers > Math.max(this.integers, Integers.safe)) this.integers = integers;
   }
 
   /** Adds the `units` and `places` of another sum. */

@@ -36,7 +36,7 @@ export interface Tally {
   describe(into: Total): void;
   /** Positive if its result is above that of another tally of its part. Null is the lowest result. */
   compare(other: this): number;
-  /** A sum that is a bigint ends with `n`. Throws TOO_LARGE. */
+  /** A sum that is a bigint ends with `n`. A space precedes it if the values may be doubles. Throws TOO_LARGE. */
   json(): string;
 }
 
@@ -147,7 +147,8 @@ class Sum extends DecimalSum implements Tally, NumberSink {
     const json = this.text();
     const rounded = Number(json);
     checkFinite(rounded);
-    if (this.integers === Integers.bigints) return json.includes(".") ? json : `${json}n`;
+    if (this.integers > Integers.safe && !json.includes("."))
+      return this.integers === Integers.bigints ? `${json}n` : `${json} n`;
     const isRounded = this.places === 0 && !Number.isSafeInteger(rounded) && BigInt(rounded) !== BigInt(json);
     if (!isRounded || this.integers !== Integers.safe) return json;
     throw new EnvelopeError(
