@@ -223,6 +223,10 @@ export async function dates(db: Database, embedded: EmbeddedDatabase, prepared: 
   await sessions.find(prepared);
   texts.push((await db.bucket("s", { codec: json<Session>() }).get("a"))?.at);
   texts.push((await (await db.snapshot()).bucket<Session>("s").get("a"))?.at);
+  const past = (await db.snapshot()).bucket<Session>("s").find({ orderBy: "at" });
+  texts.push((await past).entries[0]?.value.at, await past.max("at") ?? undefined);
+  // @ts-expect-error a snapshot does not change
+  await past.delete();
   const queue = db.queue<Session>("q");
   queue.work((job) => texts.push(job.value.at));
   for await (const { value } of db.subscribe<Session>("c")) texts.push(value.at);
