@@ -11,7 +11,7 @@ import { firstStampAt, isAbove, laterStamp, type Stamp } from "../../core/stamp.
 import { gather } from "../../core/waiting.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { PinMoment } from "../../record/system/pin-format.ts";
-import { type Done, errorResult, type Result, writtenResult } from "../../record/result.ts";
+import { type Done, errorResult, isError, OK, type Result, writtenResult } from "../../record/result.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
 import { waiterOf } from "../api/request.ts";
 import type { Lane } from "../routing/lane.ts";
@@ -86,11 +86,14 @@ export class Barrier {
     );
     if (!isUnchanged) return answer(LEADER_MISSING);
     const write = pinCommand(moment, this.#node.settings.syncsAllPins);
+    // A query can read a shard that takes no writes without a pin (modules/query/ports/one-moment.ts).
+    const needsNoPin = (refusal: Result): boolean =>
+      isError(refusal) && refusal.code === "DISKFULL" && moment.holders.every(({ isOfQuery }) => isOfQuery);
     const pin = (place: number, done: Done): void => {
       const { group } = reported[place]!;
       group.observeStamp(moment.stamp);
       const outcome = group.admission!.write(write, waiterOf(done), 0);
-      if (typeof outcome !== "number") done(outcome);
+      if (typeof outcome !== "number") done(needsNoPin(outcome) ? OK : outcome);
     };
     gather(reported.length, pin, (results) => answer(worstOf(results)));
   }

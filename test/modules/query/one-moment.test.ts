@@ -5,6 +5,8 @@ import { NodeMoments } from "../../../src/cluster/moments/node-moments.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { StoreRows } from "../../../src/modules/query/shard/store-rows.ts";
 import { NodeIndexes } from "../../../src/modules/query/node.ts";
+import { CommandType } from "../../../src/record/command-format.ts";
+import { errorResult } from "../../../src/record/result.ts";
 import { HOLD_LEASE_MS } from "../../../src/shard/store/query-moments.ts";
 import { keepingRule } from "../../../src/shard/store/keeping-rule.ts";
 import { VersionStore } from "../../../src/shard/store/version-store.ts";
@@ -19,7 +21,9 @@ const keyOf = (n: number): string => `k${String(n).padStart(3, "0")}`;
 const accountOf = (balance: number) => ({ balance, parity: balance % 2, text: balance % 2 ? "odd one" : "even one" });
 
 async function bank(placement: string, options: object = {}) {
+  using added = spyOn(NodeIndexes.prototype, "addShard");
   const server = await serve({ shards: 4, ...options });
+  const groups = added.mock.calls.map(([group]) => group);
   const { database } = server;
   const client = await connect({ nodes: [server.address] });
   await database.buckets.create("bank", { placement });
@@ -69,7 +73,8 @@ async function bank(placement: string, options: object = {}) {
     await server[Symbol.asyncDispose]();
   };
   const buckets = { embedded: accounts, client: client.bucket("bank") };
-  return { database, client, buckets, states, transfer, figure, stores, keptCount, [Symbol.asyncDispose]: close };
+  const parts = { database, client, buckets, states, groups, stores };
+  return { ...parts, transfer, figure, keptCount, [Symbol.asyncDispose]: close };
 }
 
 /** Runs `act` before each read of a shard, one at a time. */
@@ -282,4 +287,53 @@ test("a query that can take no snapshot tries the present again", async () => {
   using _writes = beforeReads(() => takes.mock.calls.length === 0 && db.transfer());
   expect(await db.buckets.client.find({}).sum("balance")).toBe(sumOf(db.states[0].values()));
   expect(takes).toHaveBeenCalledTimes(1);
+});
+
+/** Before each step, adds 1 to each account that can be written, one after the other. Returns all sums so far. */
+function deposits(db) {
+  const balances = new Map(db.states[0]);
+  const sums = [sumOf(balances.values())];
+  const spy = beforeReads(async ({ kind }) => {
+    for (const key of kind === "step" ? [...balances.keys()].slice(0, 6) : []) {
+      const refusal = await db.buckets.embedded.put(key, accountOf(balances.get(key) + 1)).catch((cause) => cause);
+      if (refusal?.code === "DISKFULL") continue;
+      balances.set(key, balances.get(key) + 1);
+      sums.push(sums.at(-1) + 1);
+    }
+  });
+  return { sums, [Symbol.dispose]: () => spy.mockRestore() };
+}
+
+test.each([0, 2])("writers do not starve a query while the shard %d has no room", async (shard) => {
+  await using db = await bank("spread");
+  Object.defineProperty(db.groups[shard].port.state, "writable", { value: false });
+  using written = deposits(db);
+  expect(written.sums).toContain(await db.buckets.client.find({}).sum("balance"));
+  await until(() => db.keptCount() === 0);
+  await expect(db.database.snapshot()).rejects.toMatchObject({ code: "DISKFULL" });
+});
+
+test("a shard without the pin of a snapshot is read only while it is unchanged", async () => {
+  await using db = await bank("spread");
+  const { admission } = db.groups[2];
+  const { write } = admission;
+  let pinCount = 0;
+  admission.write = (command, ...rest) =>
+    command.type === CommandType.pinMoment && ++pinCount <= 3
+      ? errorResult("DISKFULL", "planted")
+      : write.call(admission, command, ...rest);
+  using _writes = beforeReads(({ kind }) => kind === "step" && db.transfer());
+  expect(await db.buckets.client.find({}).sum("balance")).toBe(sumOf(db.states[0].values()));
+  expect(pinCount).toBe(4);
+});
+
+test("a query in a shard with too many holds takes a snapshot, although another shard has no room", async () => {
+  await using db = await bank("single");
+  const other = db.groups.toSorted((a, b) => a.appliedIndex - b.appliedIndex)[0];
+  Object.defineProperty(other.port.state, "writable", { value: false });
+  for (const { moments } of db.stores) for (let n = 0; n < 1024; n++) moments.hold(0, 0);
+  using _visits = limitVisits(16);
+  using written = deposits(db);
+  expect(written.sums).toContain(await db.buckets.client.find({}).sum("balance"));
+  expect(await db.figure("query_snapshots_total")).toBe(1);
 });

@@ -6,7 +6,8 @@
  *   several     Each shard tells its moment, and its first step then fails if the bucket has changed since. If none
  *               fails, all these states existed together between the two rounds. The only node saves the first round:
  *               it takes the ends of the logs. The steps may lack some of those writes, but none is acknowledged yet.
- *   otherwise   The steps read a snapshot (cluster/moments/query-snapshots.ts).
+ *   otherwise   The steps read a snapshot (cluster/moments/query-snapshots.ts). A shard with a full disk cannot pin it,
+ *               but takes no writes either. Its steps read a moment that it has told before the snapshot was taken.
  *
  * Main thread only.
  */
@@ -15,6 +16,7 @@ import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { QuerySnapshot } from "../../../cluster/moments/query-snapshots.ts";
 import { bytesOfString } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import { stampMs } from "../../../core/stamp.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { catching, type Waiting } from "../../../core/waiting.ts";
 import { type IndexAnswers, isUnready, type Progress, type StepQuery } from "../../../indexing/index-reads.ts";
@@ -100,15 +102,29 @@ function* readingFor(requester: Requester, bucket: BucketRef, attempt: number): 
   const indexes = coordinator.partOf(NodeIndexes);
   const isSpread = shardsOf(bucket).length > 1;
   const isMet = isSpread ? attempt > 0 || indexes.isLocked(bucket) : attempt > 1;
+  // Few shards lack a pin, so the first snapshot does without this round.
+  const told = isSpread && attempt > 1 ? yield* momentsOf(requester, bucket) : [];
   const snapshot = isMet ? yield* indexes.snapshots.join(coordinator.moments) : null;
-  return snapshot === null ? new ShardsReading(requester, bucket, !isSpread && attempt > 0) : readingOf(snapshot);
+  if (snapshot === null) return new ShardsReading(requester, bucket, !isSpread && attempt > 0);
+  return readingOf(snapshot, new Map(shardsOf(bucket).map((shard, at) => [shard, told[at]])));
 }
 
-function readingOf(snapshot: QuerySnapshot): Reading {
-  return {
-    at: (step) => ({ kind: "step", step: { ...step, past: { moment: snapshot.use() } } }),
-    end: () => snapshot.leave(),
-  };
+function readingOf(snapshot: QuerySnapshot, told: ReadonlyMap<number, ShardMoment | undefined>): Reading {
+  function at(step: StepQuery["step"], shard: number): StepQuery {
+    const stamp = snapshot.use();
+    const query = { kind: "step", step: { ...step, past: { moment: stamp } } } as const;
+    const before = told.get(shard);
+    return before === undefined ? query : { ...query, moment: { ...before, nowMs: stampMs(stamp) } };
+  }
+  return { at, end: () => snapshot.leave() };
+}
+
+/** In the order of the shards. The only shard of a bucket holds its moment. */
+function momentsOf(requester: Requester, bucket: BucketRef): Waiting<readonly ShardMoment[]> {
+  const shards = shardsOf(bucket);
+  const query = () => ({ kind: "moment", holds: shards.length === 1 }) as const;
+  const asked = shards.map((shard) => ({ shard, query }));
+  return readShards(requester, bucket, asked);
 }
 
 /** Reads the moments that the shards tell. */
@@ -137,9 +153,7 @@ class ShardsReading implements Reading {
     const takesEnds = isOneEach && shards.length > 1 && coordinator.moments.isLocal;
     const ends = takesEnds ? coordinator.partOf(NodeIndexes).logEnds(this.#bucket) : null;
     if (ends !== null) return this.#noteAll(ends);
-    const query = () => ({ kind: "moment", holds: shards.length === 1 }) as const;
-    const asked = shards.map((shard) => ({ shard, query }));
-    const moments = yield* readShards(this.#requester, this.#bucket, asked);
+    const moments = yield* momentsOf(this.#requester, this.#bucket);
     // Keys that one transaction has given the same expiry must expire together.
     const nowMs = Math.max(...moments.map((moment) => moment.nowMs));
     this.#noteAll(moments.map((moment) => ({ ...moment, nowMs })));

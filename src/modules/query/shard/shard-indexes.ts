@@ -238,14 +238,16 @@ export class ShardIndexes implements ModulePart {
 
   /** A step that is not likely the last one holds its moment, so that a write does not make the query begin again. */
   #stepAt(bucket: number, { step, moment: given }: StepQuery, nowMs: number): QueryAnswer | Unready {
-    const { moments } = this.#context.store;
-    const moment = given && moments.resume(bucket, given, nowMs);
+    const { moments, pins } = this.#context.store;
+    const isPinned = step.past !== undefined && pins.has(step.past.moment, nowMs);
+    const moment = given === undefined || isPinned ? undefined : moments.resume(bucket, given, nowMs);
     const isPresent = moment === undefined || moments.isUnchanged(bucket, moment);
-    const asked: QueryStep = isPresent ? step : { ...step, past: { moment: moment.stamp, isHeld: true } };
+    const past = isPresent ? undefined : ({ moment: moment.stamp, isHeld: true } as const);
+    const asked: QueryStep = moment === undefined || past === step.past ? step : { ...step, past };
     const answer = this.query(bucket, asked, moment?.nowMs ?? nowMs);
     if (isUnready(answer)) return answer;
     const kept = keptAnswer(answer);
-    if (moment === undefined) return kept;
+    if (moment === undefined || step.past !== undefined) return kept;
     const isFull = step.sink.kind === "page" && kept.matchCount === step.sink.limit;
     const goesOn = step.scan.kind === "postings" || (kept.reached !== null && !isFull);
     return { ...kept, moment: goesOn && moment.hold === 0 ? moments.hold(bucket, moment.nowMs) : moment };
