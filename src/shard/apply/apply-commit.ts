@@ -9,7 +9,7 @@
  * Each function returns null if there is no room, and then has written nothing. Shard thread.
  */
 import { KEYS_AHEAD_MAX, KeysAhead } from "../../engine/memtable/memtable.ts";
-import { readU32 } from "../../core/bytes/bytes.ts";
+import { byteString, readU32 } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
@@ -230,9 +230,16 @@ function writePart(
     }
   }
   context.setSystem(recordKey, record);
-  if (lock.waitPolicy === WaitPolicy.first || lock.waitPolicy === WaitPolicy.following)
-    context.store.moments.isBetweenParts = lockRecords(context).some((other) => readLockHead(other).part !== lock.part);
+  if (lock.waitPolicy === WaitPolicy.first || lock.waitPolicy === WaitPolicy.following) notePart(context, lock.part);
   return true;
+}
+
+/** A query that was admitted before the first lock may be read between two parts. */
+function notePart(context: CommandContext, part: number): void {
+  const { command, store } = context;
+  const attempt = `${byteString(streamPrefix(command.key()))}${sequenceOf(command.value())}`;
+  if (lockRecords(context).some((other) => readLockHead(other).part !== part)) store.moments.partlyWritten.add(attempt);
+  else store.moments.partlyWritten.delete(attempt);
 }
 
 function lengthOf(range: ByteRange | null): number {

@@ -39,8 +39,8 @@ interface Hold {
 }
 
 export class QueryMoments {
-  /** A commit with several parts in this shard has written some of them, but not all. */
-  isBetweenParts = false;
+  /** The commits with several parts in this shard that have written some of them, but not all. */
+  readonly partlyWritten = new Set<string>();
   readonly #store: MomentStore;
   readonly #clock: Clock;
   /** The queried buckets that have had no write since a stamp. */
@@ -67,7 +67,7 @@ export class QueryMoments {
   /** The moment of a step at `nowMs`. Throws HISTORY_GONE. */
   resume(bucket: number, given: ShardMoment | "present", nowMs: number): ShardMoment {
     if (given === "present") {
-      if (this.isBetweenParts) throw GONE;
+      if (this.partlyWritten.size > 0) throw GONE;
       return this.present(bucket, nowMs);
     }
     const hold = this.#holdOf(bucket, given);

@@ -2,11 +2,12 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { connect, is } from "../../../src/client.ts";
 import { NodeMoments } from "../../../src/cluster/moments/node-moments.ts";
-import { EnvelopeError } from "../../../src/core/errors.ts";
+import { caught, EnvelopeError } from "../../../src/core/errors.ts";
 import { StoreRows } from "../../../src/modules/query/shard/store-rows.ts";
 import { NodeIndexes } from "../../../src/modules/query/node.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { errorResult } from "../../../src/record/result.ts";
+import { CommandContext } from "../../../src/shard/command-context.ts";
 import { HOLD_LEASE_MS } from "../../../src/shard/store/query-moments.ts";
 import { keepingRule } from "../../../src/shard/store/keeping-rule.ts";
 import { VersionStore } from "../../../src/shard/store/version-store.ts";
@@ -336,4 +337,47 @@ test("a query in a shard with too many holds takes a snapshot, although another 
   using written = deposits(db);
   expect(written.sums).toContain(await db.buckets.client.find({}).sum("balance"));
   expect(await db.figure("query_snapshots_total")).toBe(1);
+});
+
+test("a first step does not read the present while any commit has written only some of its parts", async () => {
+  const PART_KEYS = 1024;
+  await using db = await bank("single");
+  await db.database.buckets.create("other", { placement: "spread" });
+  using reads = spyOn(NodeIndexes.prototype, "submit");
+  await db.buckets.client.find(ALL);
+  const [{ shard }] = reads.mock.calls[0];
+  const writtenCounts = new Map();
+  const refusals = [];
+  const { setAt } = CommandContext.prototype;
+  using _parts = spyOn(CommandContext.prototype, "setAt").mockImplementation(function (stamp, key, ...rest) {
+    const name = String.fromCharCode(key.bytes[key.start]);
+    const count = writtenCounts.get(name) ?? 0;
+    writtenCounts.set(name, count + 1);
+    if (name !== "o" && count > 0 && count % PART_KEYS === 0)
+      refusals.push(caught(() => this.store.moments.resume(key.bucket, "present", 0)).code);
+    return setAt.call(this, stamp, key, ...rest);
+  });
+  const commit = (name: string) =>
+    db.database.transaction(async (tx) => {
+      for (let n = 0; n < 3 * PART_KEYS; n++) await tx.bucket("bank").put(`${name}${n}`, 0);
+      for (let n = 0; n < 8; n++) await tx.bucket("other").put(`o${name}${n}`, 0);
+    });
+  // A whole commit runs between the first two parts of another one.
+  const { admission } = db.groups[shard];
+  const { write } = admission;
+  let inner = null;
+  admission.write = (command, ...rest) => {
+    const isDue = inner === null && command.type === CommandType.finishPart && writtenCounts.get("x") === PART_KEYS;
+    if (!isDue) return write.call(admission, command, ...rest);
+    inner = Bun.sleep(0).then(async () => {
+      await commit("y");
+      admission.writeOwn(command, { resolve: (_, result) => rest[0].resolve(rest[1], result) });
+    });
+    return admission.nextIndex - 1;
+  };
+  await commit("x");
+  await until(() => writtenCounts.get("x") === 3 * PART_KEYS);
+  expect(refusals).toEqual(Array(4).fill("HISTORY_GONE"));
+  await db.buckets.client.find(ALL);
+  expect(await db.figure("query_restarts_total")).toBe(0);
 });

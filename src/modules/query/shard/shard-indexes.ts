@@ -255,7 +255,7 @@ export class ShardIndexes implements ModulePart {
 
   #find(bucket: number, query: FindQuery, nowMs: number): IndexAnswers["find"] {
     const { moments } = this.#context.store;
-    const planned = moments.isBetweenParts ? null : this.#plan(bucket, query);
+    const planned = moments.partlyWritten.size > 0 ? null : this.#plan(bucket, query);
     if (planned === null) return ABSENT;
     const read = (_: number, step: QueryStep): StepAnswer | Unready => this.query(bucket, step, nowMs);
     const first = firstSteps(planned, { shards: [0], visitsMax: query.visitsMax, read }, false);
