@@ -102,6 +102,18 @@ test("a value of the wrong kind is refused by its key, unless the user may not r
   }
 });
 
+test("a sum refuses amounts as a spreadsheet shows them, and skips other text", async () => {
+  await using own = await opened();
+  const sumWith = async (n: string) => {
+    await own.put('{"n":1}', JSON.stringify({ n }));
+    return own.all().sum("n");
+  };
+  for (const text of ["1,200.00", "1\u202f200,50 €", "-$5", "19,99", " 1e3 ", ".5"])
+    expect(await refusal(sumWith(text))).toContain("cannot add");
+  for (const text of ["", "n/a", "2027-01-09", "3 cups", "€", `1${" ".repeat(100_000)}x`])
+    expect(await sumWith(text)).toBe(1);
+});
+
 test.each([
   [["9007199254740991", "2"], "TOO_LARGE"],
   [["9007199254740991", "2.0", "0e0"], "TOO_LARGE"],

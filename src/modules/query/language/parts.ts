@@ -15,6 +15,7 @@ const TOP_MAX = 10_000;
 const BOUNDS_MAX = 256;
 const BOUND_LENGTH_MAX = 64;
 const FUNCTIONS = ["count", "sum", "average", "min", "max"] as const;
+const FORMS_OF_BY = "by is the name of a field, { field, ranges } or { field, unit, timeZone }";
 
 /** The sink of a step, or what a query wants. */
 type Wanted = TotalsSink | { readonly kind: "page" };
@@ -36,6 +37,8 @@ export function parseParts(json: string): ReadonlyMap<string, AskedPart> {
 
 function namedPart(name: string, given: unknown): AskedPart {
   try {
+    if (!isRecord(given)) throw invalidArgument("an object is needed, as in { all: { count: true } }");
+    if (given["unit"] !== undefined || given["ranges"] !== undefined) throw invalidArgument(FORMS_OF_BY);
     return partOf(optionsOf(given, "a part", [...FUNCTIONS, "by", "top"]));
   } catch (cause) {
     if (!(cause instanceof EnvelopeError)) throw cause;
@@ -65,8 +68,7 @@ function groupsOf(given: unknown): Pick<AskedPart, "by" | "bins"> {
   const { field, ranges, unit, timeZone } = optionsOf(given, "by", ["field", "ranges", "unit", "timeZone"]);
   const by = fieldName(field, "by.field");
   if (ranges !== undefined && (unit ?? timeZone) === undefined) return { by, bins: rangesOf(ranges) };
-  if (ranges !== undefined || unit === undefined)
-    throw invalidArgument("by is the name of a field, { field, ranges } or { field, unit, timeZone }");
+  if (ranges !== undefined || unit === undefined) throw invalidArgument(FORMS_OF_BY);
   return {
     by,
     bins: { kind: "periods", unit: wordOf(unit, "unit", UNITS), timeZone: checkTimeZone(timeZone ?? "UTC") },

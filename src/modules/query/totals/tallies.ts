@@ -13,7 +13,8 @@ import type { Total } from "./totals-format.ts";
 
 const NUMBER_TAG = TAGS.number.charCodeAt(0);
 const INTEGERS: readonly number[] = Object.values(Integers);
-const NUMERIC = /^\s*[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?\s*$/i;
+/** A number in text, also as a spreadsheet shows it: 1,200.00, 1 200,50 € or -$5. */
+const NUMERIC = /^[+-]?(?:\p{Sc}\s?)?\.?\d[\d.,'\s]*(?:e[+-]?\d+|\p{Sc})?$/iu;
 
 /** A value that a part cannot take. The caller knows its key, and makes the error. */
 export class UnfitValue {
@@ -120,7 +121,7 @@ class Sum extends DecimalSum implements Tally, NumberSink {
   }
 
   takeString(text: string): void {
-    if (!NUMERIC.test(text)) return;
+    if (!NUMERIC.test(text.trim())) return;
     const remedy = "store it as a number, or import it with --types";
     throw new UnfitValue(this.#field, `the string ${quoted(text)}, which a sum or average cannot add; ${remedy}`);
   }

@@ -30,7 +30,7 @@ const GROUP_ANSWER_BYTES = 16;
 const ALL = "";
 const WRITER_BYTES_KEPT = 128 * 1024;
 const NO_DATE = "no date; store a Date, a string such as 2027-01-09T10:30:00Z, or milliseconds since 1970";
-const NO_NUMBER = "no number, so it lies in no range; store a number, or import it with --types";
+const NO_NUMBER = "no number, so it lies in no range; give dates as bounds, or store a number, as import --types does";
 // One of each for the thread.
 const WRITER = new ByteWriter();
 const TOTAL = new Total();
@@ -232,7 +232,7 @@ class PartTotals {
     if (this.#part.top === null && (++this.#groupCount > GROUPS_MAX || this.#valueBytes > GROUP_BYTES_MAX))
       throw new EnvelopeError(
         "TOO_LARGE",
-        `a total has at most ${GROUPS_MAX} groups, whose values have at most ${GROUP_BYTES_MAX} bytes; narrow the query, or give top`,
+        `a total has at most ${GROUPS_MAX} groups, whose values have at most ${GROUP_BYTES_MAX} bytes; narrow the query, or give top, ranges or unit`,
       );
     this.#charge(valueBytes + GROUP_MEMORY_BYTES);
     willCopy(valueBytes + GROUP_ANSWER_BYTES, this.#valueBytes);
