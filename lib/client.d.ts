@@ -665,15 +665,7 @@ type ResultOfPart<T, Part> = Part extends {
  * Await it for one page, iterate over it for all entries, or call one of its methods. It sends nothing before that.
  * `Path` are the fields that the methods take, and `T` is the type of the values.
  */
-interface Query<Found, Path = string, T = unknown> extends Promise<FoundPage<Found>>, AsyncIterable<Found>, Of<T> {
-    /**
-     * Yields the current page, and then each page that differs. It may skip states that last only briefly. The bucket
-     * needs the setting `changes`. Leaving the loop or closing the database ends it, and `signal` does with CANCELLED.
-     * A page that cannot reach `until` ends it with TOO_LARGE.
-     */
-    live(options?: CallOptions): AsyncIterableIterator<FoundPage<Found>>;
-    /** Tells how the page would be found, without reading it. The text is for people, and may change in any release. */
-    explain(): Promise<string>;
+interface SnapshotQuery<Found, Path = string, T = unknown> extends Promise<FoundPage<Found>>, AsyncIterable<Found>, Of<T> {
     /**
      * Computes several totals in one pass and at one moment, and returns each under its name. Like the methods below, it
      * covers all matches, whatever the limit, the offset and the cursors are.
@@ -693,7 +685,7 @@ interface Query<Found, Path = string, T = unknown> extends Promise<FoundPage<Fou
     countBy<Value extends GroupValue = GroupValue>(field: Path, options?: CallOptions & Top): Promise<Map<Value, number>>;
     /**
      * Adds the numbers in a field exactly, also those in an array, and rounds once. It is 0 if there are none, and a
-     * bigint if one of them is an integer beyond 2^53.
+     * bigint if one of them is an integer beyond 2^53 that the codec `json` would not have written.
      */
     sum<V, Field extends Path = Path>(this: Of<V>, field: Field & NumberPath<V, Path>, options?: Ungrouped): Promise<SumAt<V, Field>>;
     sum<V, By extends GroupBy<Path>, Field extends Path = Path>(this: Of<V>, field: Field & NumberPath<V, Path>, options: GroupedBy<By>): Promise<Map<KeyOfGroup<V, By>, SumAt<V, Field>>>;
@@ -706,6 +698,17 @@ interface Query<Found, Path = string, T = unknown> extends Promise<FoundPage<Fou
     /** Like `min`, for the last value. */
     max<V, Field extends Path>(this: Of<V>, field: Field, options?: Ungrouped): Promise<ExtremeAt<V, Field>>;
     max<V, Field extends Path, By extends GroupBy<Path>>(this: Of<V>, field: Field, options: GroupedBy<By>): Promise<Map<KeyOfGroup<V, By>, ExtremeAt<V, Field>>>;
+}
+/** A query of the present state. */
+interface Query<Found, Path = string, T = unknown> extends SnapshotQuery<Found, Path, T> {
+    /**
+     * Yields the current page, and then each page that differs. It may skip states that last only briefly. The bucket
+     * needs the setting `changes`. Leaving the loop or closing the database ends it, and `signal` does with CANCELLED.
+     * A page that cannot reach `until` ends it with TOO_LARGE.
+     */
+    live(options?: CallOptions): AsyncIterableIterator<FoundPage<Found>>;
+    /** Tells how the page would be found, without reading it. The text is for people, and may change in any release. */
+    explain(): Promise<string>;
     /**
      * Deletes the entries that a loop would give, and returns their number. It leaves a value alone that has stopped
      * matching. It works page by page, and is atomic only in a transaction.
@@ -824,6 +827,16 @@ type ByOneField<T> = {
 type MayBeKeysOnly = {
     readonly keysOnly?: boolean | undefined;
 };
+/** The overloads are those of `BucketQueries`. */
+interface SnapshotQueries<T, K = string> {
+    find(options: FindOptions<T, K> & {
+        readonly keysOnly: false;
+    }): SnapshotQuery<Entry<T, K>, FieldPath<T>, T>;
+    find(options: FindOptions<T, K> & {
+        readonly keysOnly: boolean;
+    }): SnapshotQuery<KeyEntry<K>, FieldPath<T>, T>;
+    find(options: FindOptions<T, K> & MayBeKeysOnly): SnapshotQuery<Entry<T, K>, FieldPath<T>, T>;
+}
 /** The calls that find JSON values by their content. */
 interface BucketQueries<T, K = string> {
     readonly indexes: Indexes<T>;
@@ -2025,8 +2038,8 @@ type CountOptions<K = string> = KeyOptions & Pick<ScanOptions<K>, "end" | "prefi
 interface PastBucket<T, K = string> extends Pick<Bucket<T, K>, "call" | "get" | "getMany" | "getManyVersioned" | "getVersioned" | "has" | "metadata" | "name" | "path" | "scan" | "scanPage"> {
     count(options?: CountOptions<K>): Promise<number>;
 }
-/** Its queries use the indexes that were ready at the snapshot. They refuse `live`, `delete` and `explain`. */
-interface SnapshotBucket<T, K = string> extends PastBucket<T, K>, Pick<Bucket<T, K>, "find"> {
+/** Its queries use the indexes that were ready at the snapshot. */
+interface SnapshotBucket<T, K = string> extends PastBucket<T, K>, SnapshotQueries<T, K> {
 }
 /**
  * All buckets at one moment. The database retains replaced values until the snapshot is closed or is older than the
@@ -2409,4 +2422,4 @@ declare function decodeTuple(key: Uint8Array): Tuple;
 declare function structured<T>(): Codec<T>;
 
 export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, DuplicateError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, LeaseLostError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PermanentJobError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SchemaViolationError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, is, json, structured, text, trusted };
-export type { AlterOptions, AnyOperators, AsJson, Batch, BatchError, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseMessages, DatabaseQueues, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GroupBy, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, Job, JobAdds, JobCounts, JobInfo, JobListOptions, JobOptions, JobState, JobWorker, JsonInput, JsonSchema, Key, KeyEntry, KeyFor, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, Marked, MemberInfo, MemberSet, Message, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NameIfJsonChanges, NearestOptions, Neighbour, OnlyOperators, Operators, OrderField, Page, PageOptions, PastBucket, PastTime, PlainJson, PlanOptions, PrefixFor, PublishOptions, PutOptions, Query, Queue, QueueOptions, ReadMode, ReadOptions, Retry, ScanOptions, ScheduleInfo, ScheduleOptions, SchemaCheckOptions, SchemaInput, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SnapshotBucket, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, SubscribeOptions, Subscription, TlsOptions, TotalPart, Transaction, TransactionBucket, TransactionQueue, TransactionQueues, TransactionScanOptions, TrustOptions, Trusted, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, WorkOptions, WorkerCloseOptions };
+export type { AlterOptions, AnyOperators, AsJson, Batch, BatchError, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseMessages, DatabaseQueues, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GroupBy, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, Job, JobAdds, JobCounts, JobInfo, JobListOptions, JobOptions, JobState, JobWorker, JsonInput, JsonSchema, Key, KeyEntry, KeyFor, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, Marked, MemberInfo, MemberSet, Message, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NameIfJsonChanges, NearestOptions, Neighbour, OnlyOperators, Operators, OrderField, Page, PageOptions, PastBucket, PastTime, PlainJson, PlanOptions, PrefixFor, PublishOptions, PutOptions, Query, Queue, QueueOptions, ReadMode, ReadOptions, Retry, ScanOptions, ScheduleInfo, ScheduleOptions, SchemaCheckOptions, SchemaInput, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SnapshotBucket, SnapshotQueries, SnapshotQuery, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, SubscribeOptions, Subscription, TlsOptions, TotalPart, Transaction, TransactionBucket, TransactionQueue, TransactionQueues, TransactionScanOptions, TrustOptions, Trusted, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, WorkOptions, WorkerCloseOptions };

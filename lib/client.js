@@ -9266,6 +9266,9 @@ class Values {
   get codecName() {
     return this.#codec.name;
   }
+  get mayHaveBigints() {
+    return this.#codec.decode !== decodeJson;
+  }
   get isPlainJson() {
     return this.#codec.decode === decodeJson && this.#schema === null && !this.#hasTuples;
   }
@@ -9919,11 +9922,12 @@ function parsePath(path) {
   }
   return steps;
 }
-var DECODER5, STEP;
+var DECODER5, STEP, WILDCARD;
 var init_json_path = __esm(() => {
   init_exact_json();
   DECODER5 = new TextDecoder("utf-8", { fatal: true });
   STEP = /(?:^|\.)([^.[\]]+)|\[(0|[1-9]\d*)\]|\[("(?:[^"\\]|\\.)*")\]/gy;
+  WILDCARD = /\[\*\]|\.\*(?=$|[.[])/g;
 });
 
 // src/client/find/live-listeners.ts
@@ -10546,7 +10550,7 @@ async function isDateField(matches, field, results) {
   const decode = async ({ value, key }) => values.decode(value, key);
   const sample = await Promise.allSettled(entries.map(decode));
   const valid = sample.filter((one) => one.status === "fulfilled");
-  const verdict = valid.some(({ value }) => hasDateAt(value, field.split(".")));
+  const verdict = valid.some(({ value }) => hasDateAt(value, parsePath(field.replace(WILDCARD, ""))));
   if (valid.length > 0 && verdicts.size < REMEMBERED_FIELDS_MAX)
     VERDICTS.set(dateSource, verdicts.set(field, verdict));
   return verdict;
@@ -10556,7 +10560,7 @@ function dateOfJson(json) {
   return date === null || Number.isNaN(date.getTime()) ? null : date;
 }
 function hasDateAt(value, path) {
-  if (Array.isArray(value))
+  if (Array.isArray(value) && typeof path[0] !== "number")
     return value.some((item) => hasDateAt(item, path));
   if (path.length === 0)
     return value instanceof Date;
@@ -10564,6 +10568,7 @@ function hasDateAt(value, path) {
 }
 var SAMPLE_ENTRIES_MAX = 8, REMEMBERED_FIELDS_MAX = 256, DATE_RANGE, VERDICTS;
 var init_date_fields = __esm(() => {
+  init_json_path();
   init_found_pages();
   DATE_RANGE = { gte: "0", lt: ":" };
   VERDICTS = new WeakMap;
@@ -10638,7 +10643,8 @@ async function readAnswers(matches, readers, ask) {
       const hasDates = extremeField !== null && await isDateField(matches, extremeField, answer.results);
       if (hasDates === null && runCount < RUNS_MAX2)
         break;
-      results.push(resultOf2(reader, answer, hasDates === true));
+      const amount = (json) => amountOf(json, matches.values.mayHaveBigints);
+      results.push(resultOf2(reader, answer, extremeField === null ? amount : hasDates ? dateOrScalarOf : scalarOf));
     }
     if (results.length === readers.length)
       return results;
@@ -10654,8 +10660,7 @@ function readerOf(name, part) {
     bounds: Array.isArray(ranges) ? new Map(ranges.map((one) => [scalarOf(jsonOf(one, "", 0)), one])) : null
   };
 }
-function resultOf2({ extremeField, isAdditive, bounds }, answer, hasDates) {
-  const parse = extremeField === null ? amountOf : hasDates ? dateOrScalarOf : scalarOf;
+function resultOf2({ isAdditive, bounds }, answer, parse) {
   if (answer.values === null)
     return parse(answer.results[0]);
   const results = new Map;
@@ -10675,8 +10680,10 @@ function resultOf2({ extremeField, isAdditive, bounds }, answer, hasDates) {
   }
   return areAllAmounts ? jsonCounts(results) : jsonGroups(results);
 }
-function amountOf(json) {
-  return json.endsWith("n") ? BigInt(json.slice(0, -1)) : JSON.parse(json);
+function amountOf(json, mayHaveBigints) {
+  if (!json.endsWith("n"))
+    return JSON.parse(json);
+  return (mayHaveBigints || !json.endsWith(" n") ? BigInt : Number)(json.slice(0, -1));
 }
 function scalarOf(json) {
   return /^-?\d+$/.test(json) && !Number.isSafeInteger(Number(json)) ? BigInt(json) : JSON.parse(json);
