@@ -23,7 +23,7 @@ import { type IndexAnswers, isUnready, type Progress, type StepQuery } from "../
 import type { ShardMoment, ShardStep } from "../../../indexing/query-types.ts";
 import { NodeIndexes } from "../node.ts";
 import type { PlannedQuery } from "../plan/planner.ts";
-import { type Requester, readShards } from "./shard-reads.ts";
+import { keepTurn, type Requester, readShards } from "./shard-reads.ts";
 
 const ATTEMPTS_MAX = 8;
 const NO_MOMENT = new EnvelopeError(
@@ -154,6 +154,8 @@ class ShardsReading implements Reading {
     const ends = takesEnds ? coordinator.partOf(NodeIndexes).logEnds(this.#bucket) : null;
     if (ends !== null) return this.#noteAll(ends);
     const moments = yield* momentsOf(this.#requester, this.#bucket);
+    // A wait between the two rounds would give writes more time to meet the query.
+    keepTurn(this.#requester);
     // Keys that one transaction has given the same expiry must expire together.
     const nowMs = Math.max(...moments.map((moment) => moment.nowMs));
     this.#noteAll(moments.map((moment) => ({ ...moment, nowMs })));

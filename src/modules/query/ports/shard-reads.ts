@@ -29,6 +29,8 @@ export const CREATED_ANEW = new EnvelopeError("UNAVAILABLE", "the bucket was cre
 
 /** The requests that have read shards before. */
 const BEGUN = new WeakSet<Requester>();
+/** The requests whose next reads need not wait. */
+const IN_TURN = new WeakSet<Requester>();
 
 /** A client's request about one bucket. */
 export interface Requester {
@@ -149,12 +151,12 @@ export function* readShards<Asked extends IndexQuery>(
   const { account, awaitsWrites } = requester;
   const keptBytes = listedBytes + (requester.keptBytes?.() ?? 0);
   // An embedded database runs its turns without the event loop, which a long query must not keep waiting.
-  if (BEGUN.has(requester)) {
-    yield (resume) => coordinator.partOf(NodeIndexes).soon(resume);
-    yield* untilShare(pace);
-  } else {
+  if (!BEGUN.has(requester)) {
     noteBegun(requester);
     yield* firstTurn(requester);
+  } else if (!IN_TURN.delete(requester)) {
+    yield (resume) => coordinator.partOf(NodeIndexes).soon(resume);
+    yield* untilShare(pace);
   }
   if (requester.isAbandoned()) throw ABANDONED;
   const { seed } = bucket;
@@ -195,6 +197,11 @@ export function takesFirstTurn({ account, actor: { pace } }: Requester): boolean
 /** The request has had its first turn, and goes on reading. */
 export function noteBegun(requester: Requester): void {
   BEGUN.add(requester);
+}
+
+/** The last reads of the request have visited no key, so the next ones belong to the same turn. */
+export function keepTurn(requester: Requester): void {
+  IN_TURN.add(requester);
 }
 
 export function unreadyError({ name }: IndexDefinition, { unready }: Unready): EnvelopeError {
